@@ -57,6 +57,8 @@ fn every_command_and_flag_copes() {
         outputs: &[
             "run --junit",
             "run --summary",
+            "hunt --junit",
+            "hunt --summary",
             "check --export",
             "mutants --table",
         ],

@@ -1,9 +1,10 @@
-//! `chaos hunt` in the simulator: a find becomes a scenario that repeats it, and every end leaves a record and a page.
+//! `chaos hunt` in the simulator: a find becomes a scenario that repeats it, every end leaves a record and a page, and a stopped hunt goes on.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -74,6 +75,99 @@ fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
     assert_eq!(record(&scratch.out())["end"], "interrupted");
 }
 
+/// Waits until the record of a running hunt has a find.
+fn first_find(folder: &Path) -> Value {
+    let deadline = Instant::now() + Duration::from_secs(300);
+    loop {
+        let hunt = folder.join("hunt.html").exists().then(|| record(folder));
+        if let Some(hunt) = hunt.filter(|hunt| hunt["finds"][0].is_object()) {
+            return hunt;
+        }
+        assert!(Instant::now() < deadline, "no find");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+#[test]
+fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
+    let scratch = Scratch::new();
+    let out = scratch.out();
+    let hunt = |more: &[&str]| -> Command {
+        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--shard", "1/2", "--fail-fast"]);
+        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"]).arg(&out).args(more);
+        hunt.env("WHITEWATER_MUTANT", "M37").current_dir(scratch.folder.path());
+        hunt
+    };
+    let mut first = hunt(&["--resume"]).stderr(Stdio::null()).spawn().unwrap();
+    first_find(&out);
+    kill(Pid::from_raw(first.id() as i32), Signal::SIGSTOP).unwrap();
+    let while_running = hunt(&["--resume"]).output().unwrap();
+    first.kill().unwrap();
+    first.wait().unwrap();
+    assert!(printed(&while_running, 2).contains("is still running"));
+    let killed = record(&out);
+    fs::create_dir(out.join("runs/999")).unwrap();
+
+    assert!(printed(&hunt(&[]).output().unwrap(), 2).contains("add --resume"));
+    let refusal = printed(&hunt(&["--resume", "--strict"]).output().unwrap(), 2);
+    assert!(refusal.contains("--strict instead of no --strict"), "{refusal}");
+
+    let mut again = hunt(&["--resume", "--junit", "junit.xml"]);
+    printed(&again.env("GITHUB_STEP_SUMMARY", "job.md").output().unwrap(), 1);
+    let resumed = record(&out);
+    assert_eq!((&resumed["runs"], &resumed["outcomes"]), (&killed["runs"], &killed["outcomes"]));
+    assert_eq!(resumed["checkpoint"]["to_shrink"], Value::Array(Vec::new()));
+    let why = &resumed["finds"][0]["reproduction"]["why"];
+    assert!(why != "pending" && why != "error", "{why}");
+    assert!(!out.join("runs/999").exists());
+    let read = |file| fs::read_to_string(scratch.folder.path().join(file)).unwrap();
+    assert!(read("junit.xml").contains("<failure"));
+    assert!(read("job.md").starts_with("### hunt in raft, shard 1/2: violation"));
+}
+
+/// The seed, the outcome and the number of operations of each run.
+fn runs_of(hunt: &Value) -> Vec<[&Value; 3]> {
+    let runs = hunt["runs"].as_array().unwrap().iter();
+    runs.map(|run| [&run["seed"], &run["outcome"], &run["acknowledged"]]).collect()
+}
+
+#[test]
+#[ignore = "takes about a minute"]
+fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not() {
+    let scratch = Scratch::new();
+    let (stopped, whole) = (scratch.out(), scratch.folder.path().join("whole"));
+    let hunt = |out: &Path| {
+        let mut hunt = chaos(&["hunt", "--engine", "sim", "--for", "25s", "--jobs", "2", "--seed", "1", "--resume"]);
+        hunt.args(["--shard", "0/3", "--out"]).arg(out);
+        hunt
+    };
+    let mut saved = 0;
+    for signal in [Signal::SIGKILL, Signal::SIGTERM] {
+        let mut running = hunt(&stopped).stdout(Stdio::null()).spawn().unwrap();
+        let duration = || stopped.join("hunt.html").exists().then(|| record(&stopped)["duration"].as_u64().unwrap());
+        // The record is saved every five seconds.
+        while duration() < Some(saved + 4_000_000_000) {
+            assert_eq!(running.try_wait().unwrap(), None);
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        kill(Pid::from_raw(running.id() as i32), signal).unwrap();
+        running.wait().unwrap();
+        saved = duration().unwrap();
+    }
+    for out in [&stopped, &whole] {
+        let output = hunt(out).output().unwrap();
+        assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
+    }
+    let (stopped, whole) = (record(&stopped), record(&whole));
+    assert_eq!((&stopped["end"], &stopped["resumed"]), (&"time".into(), &2.into()));
+    let (ours, theirs) = (runs_of(&stopped), runs_of(&whole));
+    assert_eq!(*ours[0][0], 2_000_000_000_001_u64);
+    assert!(ours.iter().zip(&theirs).all(|(a, b)| a == b), "{ours:?}\n{theirs:?}");
+    let counted = stopped["outcomes"].as_object().unwrap().values();
+    let counted: u64 = counted.map(|runs| runs.as_u64().unwrap()).sum();
+    assert_eq!(stopped["checkpoint"]["started_runs"], counted);
+}
+
 #[test]
 fn a_store_that_does_not_start_ends_the_hunt_with_the_reason() {
     let scratch = Scratch::new();
@@ -91,6 +185,7 @@ fn wrong_options_are_refused_before_anything_starts() {
         (&["--engine", "sim", "--target", "etcd"], "--engine process"),
         (&["--engine", "sim", "--node-arg=--quiet"], "--node-arg"),
         (&["--on", "lab.yaml", "--jobs", "2"], "one run at a time"),
+        (&["--shard", "5/4"], "there is no shard 5 of 4"),
     ] {
         let output = chaos(&["hunt", "--out"])
             .arg(scratch.out())

@@ -22,6 +22,7 @@ mod compat;
 pub mod detail;
 pub mod formats;
 mod html;
+mod hunt;
 pub mod index;
 mod lanes;
 mod manual;
@@ -50,7 +51,10 @@ pub use {formats::hunt_summary, html::render_hunt};
 /// For the other packages of Whitewater; it may change with any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cli::results::{ResultArgs, Results, open_output};
     pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
+    pub use crate::hunt::verdict::judge as judge_hunt;
+    pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
     pub use crate::view::logs::{with_logs, write_timed_logs};
     pub use crate::view::transactions::proof_lines;
 }

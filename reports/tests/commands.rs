@@ -4,6 +4,7 @@ use std::fs;
 
 use testkit::Commands;
 
+use crate::hunts::shard;
 use crate::several::{copied, reports_in};
 
 #[test]
@@ -12,6 +13,7 @@ fn every_command_and_flag_copes() {
     copied(&folder.path().join("runs/load"), "load");
     copied(&folder.path().join("runs/other"), "load");
     copied(&folder.path().join("runs/chaos"), "chaos-violation");
+    shard(&folder.path().join("shard"), 1, 1, |_| {});
     Commands {
         program: env!("CARGO_BIN_EXE_reports"),
         folder: folder.path(),
@@ -21,13 +23,14 @@ fn every_command_and_flag_copes() {
             "list ../runs",
             "export ../runs/chaos --format junit",
             "compare ../runs/load ../runs/other",
+            "merge ../shard",
             "index ../runs",
             "trace ../runs/chaos",
             "completions bash",
             "man pages",
         ],
         slow_examples: &[],
-        outputs: &["render --out", "export --output", "compare --out", "trace --out"],
+        outputs: &["render --out", "export --output", "compare --out", "trace --out", "merge --junit", "merge --summary"],
         optional_directories: &["index --criterion"],
     }
     .check();

@@ -10,6 +10,7 @@ mod cli;
 mod commands;
 mod common;
 mod formats;
+mod hunts;
 mod page;
 mod record;
 mod several;

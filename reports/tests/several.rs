@@ -12,6 +12,8 @@ use crate::common::fixture;
 /// Runs `reports` in a directory, so that its output contains no absolute paths.
 pub(crate) fn reports_in(folder: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_reports"));
+    // The results of a test do not belong in the summary of the CI job.
+    command.env_remove("GITHUB_STEP_SUMMARY");
     command.current_dir(folder).args(arguments).output().unwrap()
 }
 

@@ -18,7 +18,9 @@ impl From<ReportsError> for CommandError {
 impl From<RecordError> for CommandError {
     fn from(error: RecordError) -> CommandError {
         match error {
-            RecordError::NotARun { .. } | RecordError::NotEmpty { .. } => CommandError::usage(error),
+            RecordError::NotARun { .. } | RecordError::IsAHunt { .. } | RecordError::NotEmpty { .. } => {
+                CommandError::usage(error)
+            }
             _ => CommandError::environment(error),
         }
     }

@@ -7,16 +7,16 @@ use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
 use clap::Args;
-use record::{OutputFile, Suite};
+use record::{Hunt, OutputFile, Suite};
 
 use super::{CommandError, note, recorded};
-use crate::formats::{FinishedRun, Format, FormatError, Selection, with_histograms};
+use crate::formats::{FinishedRun, Format, FormatError, Selection, hunt, with_histograms};
 use crate::view;
 
 /// Arguments of `export`.
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Run folder, name of a run in target/runs, or `latest`.
+    /// Folder of a run, suite or hunt, its name in target/runs, or `latest`.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Output format.
@@ -36,6 +36,17 @@ impl ExportArgs {
             return Err(CommandError::usage(no_histograms()));
         }
         let folder = recorded::run_path(&self.run);
+        if let Some(hunt) = Hunt::read(&folder)? {
+            if !hunt::NAMES.contains(&self.format.name()) {
+                return Err(CommandError::usage(format!(
+                    "`{}` does not support hunts; choose a run in {}, or one of these formats: {}",
+                    self.format.name(),
+                    folder.join("runs").display(),
+                    hunt::NAMES.join(", ")
+                )));
+            }
+            return self.write(|out| hunt::write(self.format, &hunt, &folder, out));
+        }
         if let Some(suite) = Suite::read(&folder)? {
             return self.write(|out| self.format.write_suite(&suite, out));
         }

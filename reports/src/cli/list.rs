@@ -1,4 +1,4 @@
-//! `list`: the recorded runs in a directory, newest first.
+//! `list`: the recorded runs and hunts in a directory, newest first.
 //!
 //! Interrupted runs are listed too; unreadable ones are reported on standard error. Missing values are `-` in the table
 //! and null in the JSON.
@@ -11,7 +11,7 @@ use clap::Args;
 use edges::text::{Colours, for_terminal};
 use record::statistic::{self, Output};
 use record::{
-    DEFAULT_RUNS_ROOT, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, RunKind, format,
+    DEFAULT_RUNS_ROOT, Hunt, HuntEnd, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, format,
 };
 use serde::Serialize;
 
@@ -34,13 +34,13 @@ pub struct ListArgs {
     json: bool,
 }
 
-/// One run.
+/// One run or hunt.
 #[derive(Debug, Serialize)]
 struct Row {
     folder: String,
     started_at: Option<String>,
     name: String,
-    kind: Option<RunKind>,
+    kind: Option<String>,
     target: Option<String>,
     /// Planned operations per second.
     rate: Option<f64>,
@@ -122,6 +122,9 @@ fn rows(root: &Path) -> Result<(Vec<Row>, Vec<String>), CommandError> {
 }
 
 fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
+    if let Some(hunt) = Hunt::read(path)? {
+        return Ok(row_of_hunt(path, &hunt));
+    }
     let folder = RunFolder::open(path)?;
     let mut damaged = |error: RecordError| notes.push(with_causes(&error));
     let manifest = folder.read_manifest().unwrap_or_else(|error| {
@@ -156,7 +159,7 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
                 .to_string_lossy()
                 .into_owned(),
         },
-        kind: manifest.map(|manifest| manifest.kind),
+        kind: manifest.and_then(|manifest| serialized_name(&manifest.kind)),
         target: manifest.and_then(target),
         rate: load.and_then(|load| load.rate),
         ok_per_second: load.and_then(Load::ok_per_second),
@@ -171,6 +174,27 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
             _ => manifest.map(|manifest| manifest.partial),
         },
     })
+}
+
+fn row_of_hunt(path: &Path, hunt: &Hunt) -> Row {
+    let (headline, _) = view::hunt::headline(hunt);
+    let latencies = statistic::latencies(Output::List);
+    Row {
+        folder: path.to_string_lossy().into_owned(),
+        started_at: Some(hunt.started_at.clone()),
+        name: hunt
+            .shard
+            .map_or_else(|| "hunt".to_owned(), |shard| format!("shard {shard}")),
+        kind: Some("hunt".to_owned()),
+        target: Some(hunt.store.clone()),
+        rate: None,
+        ok_per_second: None,
+        latencies: latencies.map(|(statistic, _)| (statistic.name, None)).collect(),
+        verdict: headline.name,
+        allowed_anomaly: headline.tone == view::Tone::Allowed,
+        headline: headline.word,
+        partial: Some(matches!(hunt.end, HuntEnd::Unfinished | HuntEnd::Interrupted)),
+    }
 }
 
 /// Latencies of all operations together.
@@ -205,8 +229,8 @@ fn serialized_name(value: &impl Serialize) -> Option<String> {
 }
 
 /// The columns before the latencies. The first `TEXT_COLUMNS` contain text.
-const COLUMNS: [&str; 6] = ["time", "name", "kind", "target", "rate", "ok/s"];
-const TEXT_COLUMNS: usize = 4;
+const COLUMNS: [&str; 7] = ["time", "run", "name", "kind", "target", "rate", "ok/s"];
+const TEXT_COLUMNS: usize = 5;
 
 fn table(rows: &[Row]) -> String {
     let latencies = statistic::latencies(Output::List).map(|(statistic, _)| statistic.label);
@@ -223,8 +247,9 @@ fn row_cells(row: &Row) -> Vec<String> {
     let rate = |rate: Option<f64>| or_dash(rate.map(format_rate));
     let mut cells = vec![
         cell(or_dash(row.started_at.clone())),
+        printable(&argument(Path::new(&row.folder))),
         cell(row.name.clone()),
-        or_dash(row.kind.as_ref().and_then(serialized_name)),
+        or_dash(row.kind.clone()),
         cell(or_dash(row.target.clone())),
         rate(row.rate),
         rate(row.ok_per_second),
@@ -236,6 +261,14 @@ fn row_cells(row: &Row) -> Vec<String> {
     }));
     cells.push(row.headline.to_lowercase());
     cells
+}
+
+/// What names a run for `show` and `compare`. It is never shortened.
+fn argument(folder: &Path) -> String {
+    let name = folder.strip_prefix(DEFAULT_RUNS_ROOT).ok();
+    // A path of that name would have priority.
+    let name = name.filter(|name| !name.exists());
+    format::command(&[name.unwrap_or(folder).display().to_string()])
 }
 
 /// Rates below 10 have two decimals.

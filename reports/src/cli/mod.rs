@@ -1,13 +1,15 @@
 //! The command line of `reports`, with the commands that other programs share.
 //!
 //! Results go to standard output, everything else to standard error. Exit codes: 0 success, 2 invalid arguments or not a
-//! run, 5 I/O error.
+//! run, 5 I/O error. Only `merge` ends with the verdict.
 
 mod compare;
 mod error;
 mod export;
 pub(crate) mod list;
+mod merge;
 mod recorded;
+pub(crate) mod results;
 mod show;
 mod sides;
 mod site;
@@ -19,12 +21,14 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::output::Destination;
 use edges::say;
-use record::{DEFAULT_RUNS_ROOT, Run, io_error};
+use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, Run, io_error};
 
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
+use crate::html::{Links, hunt_page, index_page};
 use crate::index::{Index, benchmarks};
-use crate::{JudgedRun, Manual, OutputFile, printable, render_index, with_causes, write_report};
+use crate::view::logs::way_from;
+use crate::{JudgedRun, Manual, OutputFile, printable, with_causes, write_report};
 
 pub use error::CommandError;
 pub use export::ExportArgs;
@@ -49,29 +53,32 @@ Examples:
   reports show latest            the last run of `chaos` or `loadgen` in this folder
   reports index                  a page with all runs
   reports index --site public    the same with the report of every run, for any static host
+  reports merge shards           one page and one verdict for the shards of a hunt
 
 Exit codes: 0 success, 2 invalid arguments or not a run, 5 I/O error.
-They do not depend on the verdict of a run; for that, use `chaos` and `loadgen`.";
+Only those of `merge` depend on a verdict; for that of a run, use `chaos` and `loadgen`.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Write the HTML report of a run: one file that works offline.
+    /// Write the HTML report of a run or hunt: one file that works offline.
     Render {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
-        /// Output file; `-` is standard output [default: report.html in the run's folder]
+        /// Output file; `-` is standard output [default: report.html or hunt.html in its folder]
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Print a summary of a run or suite.
+    /// Print a summary of a run, suite or hunt.
     Show(ShowArgs),
-    /// List recorded runs, newest first.
+    /// List recorded runs and hunts, newest first.
     List(ListArgs),
-    /// Export a run in the format of another tool.
+    /// Export a run or hunt in the format of another tool.
     Export(ExportArgs),
     /// Compare runs on an HTML page: verdicts, confidence intervals and latency distributions. The exit code says whether the page was
     /// written; for a gate, use `loadgen compare`.
     Compare(compare::CompareArgs),
+    /// Merge the shards of a hunt into one, with each find once. The exit code is its verdict.
+    Merge(merge::MergeArgs),
     /// Write an HTML index of all runs in a folder, with benchmark results.
     Index {
         /// Folder with runs, which may be nested in suites.
@@ -102,8 +109,9 @@ pub fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> ExitCode {
-    let Err(error) = cli.command.run() else {
-        return ExitCode::SUCCESS;
+    let error = match cli.command.run() {
+        Ok(code) => return code,
+        Err(error) => error,
     };
     say!("error: {}", with_causes(&error));
     ExitCode::from(match &error {
@@ -114,8 +122,9 @@ fn run(cli: Cli) -> ExitCode {
 }
 
 impl Command {
-    fn run(self) -> Result<(), CommandError> {
-        match self {
+    fn run(self) -> Result<ExitCode, CommandError> {
+        let done = match self {
+            Command::Merge(arguments) => return Ok(arguments.run()?.exit_code().into()),
             Command::Render { run, out } => render_run(&run, out),
             Command::Show(arguments) => {
                 arguments.run_in_color(|finished, color| finished.judged().summary_in(color))
@@ -130,11 +139,16 @@ impl Command {
             } => index(&runs, &criterion, site.as_deref()),
             Command::Trace { run, out } => trace(&run, out),
             Command::Manual(manual) => Ok(manual.write(Cli::command())?),
-        }
+        };
+        done.map(|()| ExitCode::SUCCESS)
     }
 }
 
 fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
+    let path = recorded::run_path(run);
+    if let Some(hunt) = Hunt::read(&path)? {
+        return render_hunt(&hunt, &path, &out.unwrap_or_else(|| path.join(HUNT_PAGE)));
+    }
     let folder = recorded::open(run)?;
     let run = Run::read(&folder)?;
     let path = match out {
@@ -149,9 +163,16 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     print_path(&path)
 }
 
+fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {
+    let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
+    let way = way_from(page, folder).filter(|_| !is_stream);
+    write_page(page, &hunt_page(hunt, &way.map_or(Links::None, Links::Folder)))?;
+    print_path(page)
+}
+
 fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), CommandError> {
-    let mut index = Index::of(runs);
-    if index.runs.is_empty() && index.mutants.is_none() {
+    let (mut index, hunts) = Index::with_hunts(runs);
+    if index.runs.is_empty() && hunts.is_empty() && index.mutants.is_none() {
         let none = format!("{} contains no runs", runs.display());
         return Err(CommandError::Usage(
             index.notes.into_iter().next().unwrap_or(none),
@@ -159,11 +180,11 @@ fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), Comma
     }
     index.benchmarks = benchmarks(criterion);
     if let Some(site) = site {
-        return print_path(&site::write(site, runs, index)?);
+        return print_path(&site::write(site, runs, index, hunts)?);
     }
     // The page links to the runs' pages by relative paths.
     let out = runs.join("index.html");
-    write_page(&out, &render_index(&index, &runs.display().to_string()))?;
+    write_page(&out, &index_page(&index, &hunts, &runs.display().to_string()))?;
     print_path(&out)
 }
 

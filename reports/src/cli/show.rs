@@ -1,19 +1,19 @@
-//! `show`: the summary of a run or suite.
+//! `show`: the summary of a run, suite or hunt.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use edges::text::{Colours, for_terminal};
-use record::Suite;
+use record::{Hunt, Suite};
 
 use super::{CommandError, print, recorded};
 use crate::ColorMode;
-use crate::formats::{FinishedRun, Selection, named};
+use crate::formats::{FinishedRun, Selection, hunt, hunt_summary, named};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
-    /// Folder of a run or suite, its name in target/runs, or `latest`.
+    /// Folder of a run, suite or hunt, its name in target/runs, or `latest`.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Print JSON.
@@ -28,7 +28,7 @@ pub struct ShowArgs {
 }
 
 impl ShowArgs {
-    /// Prints a run or suite. `summary` returns what to print of a run, unless the output is JSON or Markdown.
+    /// Prints a run, suite or hunt. `summary` returns what to print of a run, unless the output is JSON or Markdown.
     pub fn run(&self, summary: impl FnOnce(&FinishedRun) -> String) -> Result<(), CommandError> {
         self.run_in_color(|run, color| color.paint(summary(run)))
     }
@@ -45,7 +45,18 @@ impl ShowArgs {
         };
         let format = named(name).expect("the format exists");
         let mut text = Vec::new();
-        if let Some(suite) = Suite::read(&recorded::run_path(&self.run))? {
+        let folder = recorded::run_path(&self.run);
+        if let Some(hunt) = Hunt::read(&folder)? {
+            if name == "text" {
+                return Ok(print(for_terminal(
+                    &hunt_summary(&hunt, &folder, self.color),
+                    Colours::Kept,
+                ))?);
+            }
+            hunt::write(format, &hunt, &folder, &mut text)?;
+            return Ok(print(&text)?);
+        }
+        if let Some(suite) = Suite::read(&folder)? {
             format.write_suite(&suite, &mut text)?;
             return Ok(print(&text)?);
         }

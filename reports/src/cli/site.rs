@@ -15,9 +15,8 @@ use record::{OutputFile, RecordError, Run, RunFolder, format, io_error};
 use super::{CommandError, note};
 use crate::JudgedRun;
 use crate::detail::Detail;
-use crate::html::render_in_site;
-use crate::index::{Index, IndexedRun};
-use crate::render_index;
+use crate::html::{Links, hunt_page, index_page, render_in_site};
+use crate::index::{Index, IndexedHunt, IndexedRun};
 
 /// Name of every page, because hosts show it for the URL of its directory.
 const PAGE_FILE: &str = "index.html";
@@ -29,23 +28,41 @@ const NO_JEKYLL_FILE: &str = ".nojekyll";
 const PRESERVED: [&str; 2] = [".git", "CNAME"];
 
 /// Writes the site, or brings it up to date, and returns the path of its index.
-pub(super) fn write(site: &Path, runs: &Path, mut index: Index) -> Result<PathBuf, CommandError> {
+pub(super) fn write(
+    site: &Path,
+    runs: &Path,
+    mut index: Index,
+    mut hunts: Vec<IndexedHunt>,
+) -> Result<PathBuf, CommandError> {
     let listed = listed(site)?;
     let present = present(site, &listed)?;
     for run in &mut index.runs {
-        run.page = Some(page_of(run));
+        run.page = Some(page_of(&run.folder));
     }
-    let pages = index.runs.iter().filter_map(|run| run.page.as_deref());
+    for hunt in &mut hunts {
+        hunt.page = Some(page_of(&hunt.folder));
+    }
+    let pages = index.runs.iter().map(|run| &run.page);
+    let pages = pages
+        .chain(hunts.iter().map(|hunt| &hunt.page))
+        .filter_map(Option::as_deref);
     let others = [PAGE_FILE, SITE_FILE, NO_JEKYLL_FILE].map(Path::new);
     let files: BTreeSet<String> = pages.chain(others).map(format::relative_url).collect();
     // The list is written first, so that an interrupted call leaves nothing that the next one would refuse.
     write_list(site, listed.union(&files))?;
     for run in &index.runs {
-        write_file(&site.join(page_of(run)), report(runs, run)?.as_bytes())?;
+        write_file(&site.join(page_of(&run.folder)), report(runs, run)?.as_bytes())?;
+    }
+    for IndexedHunt { folder, hunt, .. } in &hunts {
+        let (index, page) = (&way_to_index(folder), PAGE_FILE);
+        write_file(
+            &site.join(page_of(folder)),
+            hunt_page(hunt, &Links::Site { index, page }).as_bytes(),
+        )?;
     }
     hide_paths(&mut index.notes);
     let path = site.join(PAGE_FILE);
-    write_file(&path, render_index(&index, "Whitewater").as_bytes())?;
+    write_file(&path, index_page(&index, &hunts, "Whitewater").as_bytes())?;
     write_file(&site.join(NO_JEKYLL_FILE), b"")?;
     for file in present {
         if !files.contains(&format::relative_url(&file)) {
@@ -57,19 +74,22 @@ pub(super) fn write(site: &Path, runs: &Path, mut index: Index) -> Result<PathBu
 }
 
 /// Where the report of a run is in the site. This only depends on the run folder, so that links stay valid.
-fn page_of(run: &IndexedRun) -> PathBuf {
-    Path::new("runs").join(&run.folder).join(PAGE_FILE)
+fn page_of(folder: &Path) -> PathBuf {
+    Path::new("runs").join(folder).join(PAGE_FILE)
+}
+
+/// The index as a URL relative to the page of a run or hunt.
+fn way_to_index(folder: &Path) -> String {
+    "../".repeat(page_of(folder).components().count() - 1) + PAGE_FILE
 }
 
 fn report(runs: &Path, run: &IndexedRun) -> Result<String, CommandError> {
     let folder = RunFolder::open(runs.join(&run.folder))?;
     let record = Run::read(&folder)?;
-    let folders = page_of(run).components().count() - 1;
-    let index = "../".repeat(folders) + PAGE_FILE;
     Ok(render_in_site(
         &JudgedRun::read(&folder, &record),
         &Detail::read(&folder, &record),
-        &index,
+        &way_to_index(&run.folder),
     ))
 }
 

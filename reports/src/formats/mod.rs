@@ -11,6 +11,7 @@ pub mod bmf;
 pub mod csv;
 pub mod hgrm;
 mod hlog;
+pub(crate) mod hunt;
 mod json;
 mod junit;
 mod markdown;

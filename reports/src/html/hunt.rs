@@ -1,9 +1,9 @@
 //! The page of a hunt.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use maud::{Markup, html};
-use record::{Find, Hunt, HuntRun, REPORT_FILE, Reproduction, format};
+use record::{Find, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction, ShardState, format};
 
 use super::chart::{
     self,
@@ -18,12 +18,53 @@ use crate::view::{Headline, Tone};
 /// More runs than this are folded.
 const OPEN_RUNS_MAX: usize = 30;
 
+/// Where the page is, and so how it links to runs and scenarios.
+pub(crate) enum Links<'a> {
+    /// This relative path leads from the page to the directory of the hunt.
+    Folder(PathBuf),
+    /// The page is in a site with this index. There, the page of each run has the name `page`, and there are no scenarios.
+    Site { index: &'a str, page: &'a str },
+    /// The page is written to a stream, which has no place.
+    None,
+}
+
+impl Links<'_> {
+    fn run(&self, folder: &str, text: &str) -> Markup {
+        match self {
+            Links::Folder(way) => link(&way.join(folder).join(REPORT_FILE), text),
+            Links::Site { page, .. } => link(&Path::new(folder).join(page), text),
+            Links::None => html! { (text) " in " code { (folder) } },
+        }
+    }
+
+    fn file(&self, path: &str) -> Markup {
+        match self {
+            Links::Folder(way) => link(&way.join(path), path),
+            Links::Site { .. } | Links::None => html! { code { (path) } },
+        }
+    }
+}
+
+fn link(path: &Path, text: &str) -> Markup {
+    html! { a href=(format::relative_url(path)) { (text) } }
+}
+
 /// Renders the page, with relative links to the runs and scenarios in the directory of the hunt.
 pub fn render_hunt(hunt: &Hunt) -> String {
+    hunt_page(hunt, &Links::Folder(PathBuf::new()))
+}
+
+pub(crate) fn hunt_page(hunt: &Hunt, links: &Links<'_>) -> String {
     let (headline, statements) = view::headline(hunt);
     let body = html! {
+        @if let Links::Site { index, .. } = links { nav { a href=(index) { "All runs" } } }
         header {
-            p.kind { "Hunt · " (hunt.started_at) " · " (format::duration(hunt.duration)) " · seed " (hunt.seed) }
+            p.kind {
+                "Hunt · " (hunt.started_at) " · " (format::duration(hunt.duration))
+                @if let Some(shards) = view::counted_shards(hunt) { " · " (shards) " shards" } @else { " · seed " (hunt.seed) }
+                @if let Some(shard) = hunt.shard { " · shard " (shard) }
+                @if hunt.counts.resumed > 0 { " · resumed " (format::plural(hunt.counts.resumed, "time")) }
+            }
             h1 { (hunt.store) }
             p.about {
                 "Generated episodes of faults under load, on a new cluster for each run, with a size and settings of its own."
@@ -37,14 +78,15 @@ pub fn render_hunt(hunt: &Hunt) -> String {
         @if !hunt.finds.is_empty() {
             section #finds {
                 h2 { "Finds" }
-                @for (number, one) in (1..).zip(&hunt.finds) { (find(number, one)) }
+                @for (number, one) in (1..).zip(&hunt.finds) { (find(number, one, links)) }
             }
         }
+        @if hunt.is_merged() { (shards(&hunt.shards)) }
         (situations(hunt))
-        @if !hunt.crash_points.is_empty() { (crash_points(hunt)) }
-        @if !hunt.runs.is_empty() { (runs(hunt)) }
+        @if !hunt.counts.crash_points.is_empty() { (crash_points(hunt)) }
+        @if !hunt.runs.is_empty() { (runs(hunt, links)) }
         section #command {
-            h2 { "Command" }
+            h2 { "Command" @if hunt.is_merged() { " of the first shard" } }
             pre.command { (format::command(&hunt.command)) }
             p.muted {
                 "Engine " code { (hunt.engine) } ", evidence " code { (hunt.evidence) } ", generator "
@@ -52,14 +94,14 @@ pub fn render_hunt(hunt: &Hunt) -> String {
             }
         }
     };
-    shell::page(&format!("{}: hunt in {}", headline.word, hunt.store), &body, "")
+    shell::page(&format!("{}: {}", headline.word, view::name(hunt)), &body, "")
 }
 
 fn key_numbers(hunt: &Hunt) -> Markup {
-    let operations = format::plural(hunt.acknowledged, "acknowledged operation");
+    let operations = format::plural(hunt.counts.acknowledged, "acknowledged operation");
     let numbers = [
-        ("Runs", format::grouped(hunt.run_count()), view::outcomes(hunt)),
-        ("Episodes", format::grouped(hunt.episodes), operations),
+        ("Runs", format::grouped(hunt.counts.runs()), view::outcomes(hunt)),
+        ("Episodes", format::grouped(hunt.counts.episodes), operations),
         (
             "Situations reached",
             view::situations(hunt),
@@ -86,26 +128,59 @@ fn toned(tone: Tone, word: &str) -> Markup {
     badge(tone_class(tone), icon(tone), word)
 }
 
-fn page_of(folder: &str) -> String {
-    format::relative_url(&Path::new(folder).join(REPORT_FILE))
-}
-
-fn find(number: usize, find: &Find) -> Markup {
+fn find(number: usize, find: &Find, links: &Links<'_>) -> Markup {
     html! {
         h3 id=(format!("find-{number}")) { (number) ". " (view::title(find)) " " (badge_of(&view::of_find(find))) }
         dl.facts {
             dt { "What" } dd { (find.reason) }
-            dt { "Seen" } dd { (view::frequency(find)) ": " a href=(page_of(&find.folder)) { "the run, with its proof" } }
+            dt { "Seen" } dd { (view::frequency(find)) ": " (links.run(&find.folder, "the run, with its proof")) }
             @if let Some(text) = view::reproduction(find) { dt { "Scenario" } dd { (with_code(&text)) } }
             @if let Reproduction::Shrunk(shrunk) = &find.reproduction {
                 dt { "Steps" } dd { @for step in &shrunk.steps { div { (step) } } }
                 dt { "Files" }
                 dd {
-                    a href=(format::relative_url(Path::new(&shrunk.scenario))) { (shrunk.scenario) }
-                    @if let Some(example) = &shrunk.example { " · " a href=(page_of(example)) { "a run of it that failed" } }
+                    (links.file(&shrunk.scenario))
+                    @if let Some(example) = &shrunk.example { " · " (links.run(example, "a run of it that failed")) }
                 }
                 dt { "Repeat" } dd { code { (format::command(&shrunk.command)) } }
             }
+        }
+    }
+}
+
+fn shards(shards: &[MergedShard]) -> Markup {
+    let columns = [
+        Text("shard"),
+        Text("state"),
+        Text("read from"),
+        Number("runs"),
+        Number("time"),
+        Number("first seed"),
+    ];
+    let tone = |one: &MergedShard| match one.state {
+        ShardState::Finished => Tone::Good,
+        _ if one.outcome >= Outcome::Liveness => Tone::Bad,
+        _ => Tone::Warning,
+    };
+    html! {
+        section #shards {
+            h2 { "Shards" }
+            p { "Each shard has seeds of its own. The hunt passes only if every shard has finished, once, with the same options." }
+            (chart::table("data", &columns, &html! {
+                @for one in shards {
+                    tr {
+                        td { (chart::or_dash(one.shard, |shard| shard.to_string())) }
+                        td.text {
+                            (toned(tone(one), view::shard_state(one.state)))
+                            @if let Some(reason) = &one.reason { div.muted { (with_code(reason)) } }
+                        }
+                        td.text { @if let Some(source) = &one.source { code { (source) } } @else { "–" } }
+                        td.number { (chart::or_dash(one.seed, |_| format::grouped(one.runs))) }
+                        td.number { (chart::or_dash(one.seed, |_| format::duration(one.duration))) }
+                        td.number { (chart::or_dash(one.seed, |seed| seed.to_string())) }
+                    }
+                }
+            }))
         }
     }
 }
@@ -116,16 +191,16 @@ fn situations(hunt: &Hunt) -> Markup {
             h2 { "Situations" }
             p { "A bug can only show in a situation that the hunt has reached. Runs without a verdict about the store do not count." }
             (chart::table("data", &[Text("situation"), Text("result"), Number("times"), Number("in runs")], &html! {
-                @for one in hunt.missed() {
+                @for one in hunt.counts.missed() {
                     tr { td.text { (one.about) } td { (toned(Tone::Warning, "never reached")) } td.number { "0" } td.number { "0" } }
                 }
-                @for one in hunt.reached() {
+                @for one in hunt.counts.reached() {
                     tr {
                         td.text { (one.about) } td { (toned(Tone::Good, "reached")) }
                         td.number { (format::grouped(one.count)) } td.number { (format::grouped(one.runs)) }
                     }
                 }
-                @for (one, why) in hunt.unreachable() {
+                @for (one, why) in hunt.counts.unreachable() {
                     tr {
                         td.text { (one.about) div.muted { (with_code(why)) } } td { (toned(Tone::Neutral, "not possible")) }
                         td.number { "–" } td.number { "–" }
@@ -149,7 +224,7 @@ fn crash_points(hunt: &Hunt) -> Markup {
             h2 { "Crash points" }
             p { "The operations that the store has made on its files. A try waits for one, and cuts the power of its node if it comes." }
             (chart::table("data", &columns, &html! {
-                @for one in &hunt.crash_points {
+                @for one in &hunt.counts.crash_points {
                     tr {
                         td { (one.operation) } td.text { code { (one.files) } }
                         @for count in [one.tries, one.before, one.after] { td.number { (format::grouped(count)) } }
@@ -160,9 +235,9 @@ fn crash_points(hunt: &Hunt) -> Markup {
     }
 }
 
-fn runs(hunt: &Hunt) -> Markup {
+fn runs(hunt: &Hunt, links: &Links<'_>) -> Markup {
     let columns = [
-        Number("#"),
+        Number(if hunt.is_merged() { "shard-run" } else { "#" }),
         Text("verdict"),
         Text("cluster"),
         Number("T"),
@@ -170,8 +245,12 @@ fn runs(hunt: &Hunt) -> Markup {
         Number("operations"),
         Number("seed"),
     ];
-    let table = chart::table("data", &columns, &html! { @for one in &hunt.runs { (run(one)) } });
-    let unlisted = hunt.run_count().saturating_sub(hunt.runs.len() as u64);
+    let table = chart::table(
+        "data",
+        &columns,
+        &html! { @for one in &hunt.runs { (run(one, links)) } },
+    );
+    let unlisted = hunt.counts.runs().saturating_sub(hunt.runs.len() as u64);
     html! {
         section #runs {
             h2 { "Runs" }
@@ -179,14 +258,14 @@ fn runs(hunt: &Hunt) -> Markup {
                 details { summary { (format::plural(hunt.runs.len() as u64, "run")) } (table) }
             } @else { (table) }
             p.muted {
-                "Only the first run of each find, and the first few that decided nothing, keep their files."
+                "Only one run of each find, and the first few that decided nothing, keep their files."
                 @if unlisted > 0 { " The list leaves out " (format::plural(unlisted, "later run")) "." }
             }
         }
     }
 }
 
-fn run(run: &HuntRun) -> Markup {
+fn run(run: &HuntRun, links: &Links<'_>) -> Markup {
     let headline = view::of_run(run);
     let settings: Vec<String> = run
         .with
@@ -195,10 +274,10 @@ fn run(run: &HuntRun) -> Markup {
         .collect();
     html! {
         tr {
-            td.number { (run.number) }
+            td.number { @if let Some(shard) = run.shard { (shard) "-" } (run.number) }
             td.text {
                 (badge_of(&headline))
-                @if let Some(folder) = &run.folder { " " a href=(page_of(folder)) { "report" } }
+                @if let Some(folder) = &run.folder { " " (links.run(folder, "report")) }
                 @if headline.tone != Tone::Good { div.muted { (run.reason) } }
             }
             td.text { (format::count(run.nodes, "node")) div.muted { (settings.join(", ")) } }
@@ -212,7 +291,7 @@ fn run(run: &HuntRun) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use record::{HuntEnd, Outcome};
+    use record::HuntEnd;
 
     use super::*;
 

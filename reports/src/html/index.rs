@@ -11,7 +11,8 @@ use super::chart::{
     Column::{Number, Text},
 };
 use super::{caveats, mutants, shell, tone_class};
-use crate::index::{Benchmark, Index, IndexedRun};
+use crate::index::{Benchmark, Index, IndexedHunt, IndexedRun};
+use crate::view::hunt as view;
 
 const SCRIPT: &str = include_str!("script/index.js");
 
@@ -22,6 +23,10 @@ const CELL: (f64, f64) = (240.0, 30.0);
 
 /// Renders the index page, with relative links to the pages of the runs.
 pub fn render_index(index: &Index, name: &str) -> String {
+    index_page(index, &[], name)
+}
+
+pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -> String {
     let body = html! {
         header {
             p.kind { "Runs" }
@@ -29,18 +34,54 @@ pub fn render_index(index: &Index, name: &str) -> String {
             p.about {
                 (format::plural(index.runs.len() as u64, "run"))
                 @if !index.runs.is_empty() { " (" (result_counts(&index.runs)) ")" }
+                @if !all_hunts.is_empty() { " and " (format::plural(all_hunts.len() as u64, "hunt")) }
                 ". Most runs put a replicated key-value store under load. Chaos \
                  runs can also inject faults, such as dead nodes and broken links, and check whether the store keeps its guarantees. The \
                  report of a run explains its result."
             }
         }
         (caveats(&index.notes))
+        @if !all_hunts.is_empty() { (hunts(all_hunts)) }
         (trends(&index.runs))
         (runs(&index.runs))
         @if let Some(score) = &index.mutants { (mutants::section(score)) }
         (benchmarks(&index.benchmarks))
     };
     shell::page(&format!("Runs: {name}"), &body, SCRIPT)
+}
+
+fn hunts(hunts: &[IndexedHunt]) -> Markup {
+    let columns = [
+        Text("hunt"),
+        Text("result"),
+        Text("started"),
+        Number("time"),
+        Number("runs"),
+        Number("finds"),
+        Number("situations"),
+    ];
+    html! {
+        section id="hunts" {
+            h2 { "Hunts, newest first" }
+            (chart::table("data", &columns, &html! {
+                @for IndexedHunt { page, hunt, .. } in hunts {
+                    @let (headline, _) = view::headline(hunt);
+                    tr {
+                        th scope="row" {
+                            @if let Some(page) = page { a href=(format::relative_url(page)) { (view::name(hunt)) } } @else { (view::name(hunt)) }
+                            @if let Some(shards) = view::counted_shards(hunt) { div.muted { "merged from " (shards) " shards" } }
+                        }
+                        td { span.badge.(tone_class(headline.tone)) { (headline.word) } }
+                        td.nowrap { (hunt.started_at) }
+                        td.number { (format::duration(hunt.duration)) }
+                        td.number { (format::grouped(hunt.counts.runs())) }
+                        td.number { (hunt.finds.len()) }
+                        td.number { (view::situations(hunt)) }
+                    }
+                }
+            }))
+        }
+    }
 }
 
 fn runs(runs: &[IndexedRun]) -> Markup {

@@ -46,6 +46,8 @@ pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
 pub(crate) use self::compare::{Note, comparison_page};
 pub use self::gallery::{GalleryJudgement, render_gallery, render_judged_gallery};
 pub use self::hunt::render_hunt;
+pub(crate) use self::hunt::{Links, hunt_page};
+pub(crate) use self::index::index_page;
 pub use self::index::render_index;
 use self::load_charts::Slots;
 use self::record_files::RecordFiles;

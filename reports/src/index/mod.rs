@@ -9,13 +9,17 @@ use std::path::{Path, PathBuf};
 
 pub use criterion::{Benchmark, benchmarks};
 
-use record::{MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder, with_causes};
+use record::{
+    HUNT_PAGE, Hunt, MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder, with_causes,
+};
 
 use crate::compare::{differing_options, options};
 use crate::view::{self, Tone, Traffic};
 
 /// Maximum depth of run folders: suite, scenario, run.
 const DEPTH_MAX: usize = 4;
+/// Depth of the runs in a hunt, whose page links to them: `shrunk`, the find, `example`.
+const HUNT_DEPTH: usize = 3;
 
 /// The content of an index.
 #[derive(Debug, Default)]
@@ -52,19 +56,34 @@ pub struct IndexedRun {
     pub first_write: Option<Nanos>,
 }
 
+/// A hunt. The runs that it has kept are among the others.
+pub(crate) struct IndexedHunt {
+    /// The hunt's directory, relative to the index.
+    pub(crate) folder: PathBuf,
+    /// The hunt's page, relative to the index; absent if it has none.
+    pub(crate) page: Option<PathBuf>,
+    pub(crate) hunt: Hunt,
+}
+
 impl Index {
     /// Reads all runs in a directory.
     pub fn of(folder: &Path) -> Index {
-        let mut index = Index::default();
-        index.collect(folder, folder, DEPTH_MAX);
+        Index::with_hunts(folder).0
+    }
+
+    /// Reads all runs and hunts in a directory, newest first.
+    pub(crate) fn with_hunts(folder: &Path) -> (Index, Vec<IndexedHunt>) {
+        let (mut index, mut hunts) = (Index::default(), Vec::new());
+        index.collect(folder, folder, DEPTH_MAX, &mut hunts);
+        hunts.sort_by(|a, b| (&b.hunt.started_at, &b.folder).cmp(&(&a.hunt.started_at, &a.folder)));
         index.runs.sort_by(|a, b| {
             let when = |run: &IndexedRun| (run.manifest.started_at.clone(), run.folder.clone());
             when(b).cmp(&when(a))
         });
-        index
+        (index, hunts)
     }
 
-    fn collect(&mut self, root: &Path, folder: &Path, depth: usize) {
+    fn collect(&mut self, root: &Path, folder: &Path, mut depth: usize, hunts: &mut Vec<IndexedHunt>) {
         if folder.join(MANIFEST_FILE).is_file() {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),
@@ -73,6 +92,19 @@ impl Index {
                     .push(format!("{} was skipped: {why}", folder.display())),
             }
             return;
+        }
+        match Hunt::read(folder) {
+            Ok(Some(hunt)) => {
+                let relative = folder.strip_prefix(root).unwrap_or(folder);
+                hunts.push(IndexedHunt {
+                    folder: relative.to_owned(),
+                    page: folder.join(HUNT_PAGE).is_file().then(|| relative.join(HUNT_PAGE)),
+                    hunt,
+                });
+                depth = depth.max(HUNT_DEPTH);
+            }
+            Ok(None) => {}
+            Err(error) => self.notes.push(format!("skipped: {}", with_causes(&error))),
         }
         match MutantScore::read(folder) {
             Ok(Some(score)) => self.add_mutants(score),
@@ -91,7 +123,7 @@ impl Index {
             .flatten()
             .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         for entry in folders.filter(|_| depth > 0) {
-            self.collect(root, &entry.path(), depth - 1);
+            self.collect(root, &entry.path(), depth - 1, hunts);
         }
     }
 

@@ -1,6 +1,10 @@
-//! What the page and the terminal summary show of a hunt.
+//! What the page, the summaries and the test results show of a hunt.
 
-use record::{Find, Hunt, HuntEnd, HuntRun, NotShrunk, Outcome, Reproduction, format};
+use std::path::Path;
+
+use record::{
+    Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
+};
 
 use super::headline::Headline;
 
@@ -9,13 +13,104 @@ pub(crate) fn headline(hunt: &Hunt) -> (Headline, Vec<&str>) {
     let mut lines = hunt.reason.lines();
     let first = lines.next().unwrap_or_default();
     let mut headline = Headline::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first);
-    if hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness {
+    if hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness && !hunt.is_merged() {
         headline = Headline {
             word: "Unfinished",
             ..Headline::of_outcome(Outcome::Interrupted, false, first)
         };
     }
     (headline, lines.collect())
+}
+
+/// `hunt in etcd 3.4.23`, or `hunt in etcd 3.4.23, shard 2/4`.
+pub(crate) fn name(hunt: &Hunt) -> String {
+    let shard = hunt.shard.map(|shard| format!(", shard {shard}"));
+    format!("hunt in {}{}", hunt.store, shard.unwrap_or_default())
+}
+
+/// `3 of 4`: the shards whose runs count, out of all.
+pub(crate) fn counted_shards(hunt: &Hunt) -> Option<String> {
+    use ShardState::{Failed, Finished, Undecided, Unfinished};
+    let is_counted = |one: &&MergedShard| matches!(one.state, Finished | Undecided | Unfinished | Failed);
+    let counted = hunt.shards.iter().filter(is_counted);
+    let all = counted.clone().find_map(|one| one.shard)?.count();
+    Some(format!("{} of {all}", counted.count()))
+}
+
+pub(crate) fn shard_state(state: ShardState) -> &'static str {
+    match state {
+        ShardState::Finished => "finished",
+        ShardState::Undecided => "undecided",
+        ShardState::Unfinished => "unfinished",
+        ShardState::Failed => "failed",
+        ShardState::Missing => "missing",
+        ShardState::Duplicate => "duplicate",
+        ShardState::Mismatched => "mismatched",
+        ShardState::Unreadable => "unreadable",
+    }
+}
+
+/// `shard 2/4 in out/2 is unfinished: …`.
+pub(crate) fn shard_problem(one: &MergedShard) -> String {
+    let name = match one.shard {
+        Some(shard) if one.state == ShardState::Missing && shard.index() == shard.count() => {
+            format!("shard {shard} (or 0/{})", shard.count())
+        }
+        Some(shard) => format!("shard {shard}"),
+        None => "the hunt".to_owned(),
+    };
+    let source = one.source.as_ref().map(|source| format!(" in {source}"));
+    let what = match one.state {
+        ShardState::Finished => "has finished",
+        ShardState::Undecided => "decided too little",
+        ShardState::Unfinished => "is unfinished: it is still running, or needs `chaos hunt --resume`",
+        ShardState::Failed => "ended with an error",
+        ShardState::Missing => "is missing",
+        ShardState::Duplicate => "is a duplicate, and is left out",
+        ShardState::Mismatched => "does not match the others, and is left out",
+        ShardState::Unreadable => "is unreadable",
+    };
+    let reason = one.reason.as_ref().map(|reason| format!(": {reason}"));
+    format!(
+        "{name}{} {what}{}",
+        source.unwrap_or_default(),
+        reason.unwrap_or_default()
+    )
+}
+
+/// The command with which a hunt in `folder` goes on, if it was stopped.
+pub(crate) fn resume_command(hunt: &Hunt, folder: &Path) -> Option<String> {
+    if hunt.end.is_final() || hunt.is_merged() {
+        return None;
+    }
+    let (mut given, mut words) = (hunt.command.iter(), Vec::new());
+    while let Some(word) = given.next() {
+        match word.as_str() {
+            "--out" => drop(given.next()),
+            // Its value may look like a flag.
+            "--node-arg" => words.extend([word].into_iter().chain(given.next()).cloned()),
+            _ if word == "--resume" || word.starts_with("--out=") => {}
+            _ => words.push(word.clone()),
+        }
+    }
+    words.extend([
+        "--out".to_owned(),
+        folder.display().to_string(),
+        "--resume".to_owned(),
+    ]);
+    Some(format::command(&words))
+}
+
+/// What a reader needs of a find besides its reason, each with a label. `folder` is the directory of the hunt.
+pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
+    let run = folder.join(&find.folder).join(record::REPORT_FILE);
+    let facts = [
+        Some(("run", run.display().to_string())),
+        reproduction(find).map(|text| ("scenario", text)),
+        find.shrunk()
+            .map(|shrunk| ("repeat", format::command(&shrunk.command))),
+    ];
+    facts.into_iter().flatten().collect()
 }
 
 pub(crate) fn of_find(find: &Find) -> Headline {
@@ -38,12 +133,18 @@ pub(crate) fn title(find: &Find) -> String {
 pub(crate) fn frequency(find: &Find) -> String {
     let first = if find.runs > 1 { "first " } else { "" };
     let (runs, after) = (format::plural(find.runs, "run"), format::duration(find.after));
-    format!("in {runs}, {first}after {after}")
+    let shards = match &find.shards[..] {
+        [] => String::new(),
+        [only] => format!(" of shard {only}"),
+        several => format!(" of {} shards", several.len()),
+    };
+    format!("in {runs}{shards}, {first}after {after}")
 }
 
 /// The result of shrinking a find. An allowed anomaly is not shrunk.
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
     let result = match &find.reproduction {
+        _ if find.outcome == Outcome::Pass => return None,
         Reproduction::NotTried { why } => format!(
             "not shrunk: {}; `chaos shrink` takes the directory of its run",
             why_not_shrunk(*why)?
@@ -78,6 +179,7 @@ pub(crate) fn reproduction(find: &Find) -> Option<String> {
 fn why_not_shrunk(why: NotShrunk) -> Option<&'static str> {
     Some(match why {
         NotShrunk::Allowed => return None,
+        NotShrunk::Unrecorded => "the record does not say why",
         NotShrunk::Pending => "the hunt is still at it, or was killed",
         NotShrunk::TurnedOff => "shrinking is turned off (give it time with `--shrink-for`)",
         NotShrunk::HuntOver => "the time of the hunt was over (raise `--for`)",
@@ -90,14 +192,14 @@ fn why_not_shrunk(why: NotShrunk) -> Option<&'static str> {
 
 /// `18 pass, 2 violation`.
 pub(crate) fn outcomes(hunt: &Hunt) -> String {
-    let counts = hunt.outcomes.iter();
+    let counts = hunt.counts.outcomes.iter();
     let counts = counts.map(|(outcome, count)| format!("{} {}", format::grouped(*count), outcome.name()));
     counts.collect::<Vec<_>>().join(", ")
 }
 
 /// `210 ms to 1.40 s`.
 pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
-    let (shortest, longest) = hunt.failover_times?;
+    let (shortest, longest) = hunt.counts.failover_times?;
     let (shortest, longest) = (format::duration(shortest), format::duration(longest));
     Some(if shortest == longest {
         shortest
@@ -108,14 +210,14 @@ pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
 
 /// `9 of 11`: the reached situations, out of the reachable ones.
 pub(crate) fn situations(hunt: &Hunt) -> String {
-    let reached = hunt.reached().count();
-    format!("{reached} of {}", reached + hunt.missed().count())
+    let reached = hunt.counts.reached().count();
+    format!("{reached} of {}", reached + hunt.counts.missed().count())
 }
 
 /// A hunt with a find of each kind, and a situation of each kind.
 #[cfg(test)]
 pub(crate) fn example() -> Hunt {
-    use record::{Shrunk, SituationCount};
+    use record::{HuntCounts, Shrunk, SituationCount};
 
     let situation = |name: &str, count, unreachable: Option<&str>| SituationCount {
         name: name.to_owned(),
@@ -133,6 +235,7 @@ pub(crate) fn example() -> Hunt {
         after: 41_000_000_000,
         folder: "runs/2".into(),
         avoidable_wait: None,
+        shards: Vec::new(),
         reproduction: Reproduction::Shrunk(Shrunk {
             scenario: "finds/1/scenario.yaml".into(),
             size: "1 episode with 2 steps".into(),
@@ -159,8 +262,6 @@ pub(crate) fn example() -> Hunt {
         ..find.clone()
     };
     Hunt {
-        crash_points: Vec::new(),
-        schema: record::SCHEMA_VERSION,
         started_at: "2026-01-02T03:04:05Z".into(),
         command: ["chaos", "hunt"].map(String::from).into(),
         store: "etcd 3.4.23".into(),
@@ -173,17 +274,21 @@ pub(crate) fn example() -> Hunt {
         end: HuntEnd::Time,
         outcome: Outcome::Violation,
         reason: "1 find in 3 runs\n1 run was inconclusive".into(),
-        outcomes: [(Outcome::Pass, 1), (Outcome::Violation, 2)].into(),
-        episodes: 40,
-        acknowledged: 12_000,
-        failover_times: Some((210_000_000, 1_400_000_000)),
         finds: vec![find, allowed],
-        situations: vec![
-            situation("reached", 5, None),
-            situation("missed", 0, None),
-            situation("impossible", 0, Some("etcd cannot skew clocks")),
-        ],
+        counts: HuntCounts {
+            outcomes: [(Outcome::Pass, 1), (Outcome::Violation, 2)].into(),
+            episodes: 40,
+            acknowledged: 12_000,
+            failover_times: Some((210_000_000, 1_400_000_000)),
+            situations: vec![
+                situation("reached", 5, None),
+                situation("missed", 0, None),
+                situation("impossible", 0, Some("etcd cannot skew clocks")),
+            ],
+            ..HuntCounts::default()
+        },
         runs: vec![HuntRun {
+            shard: None,
             number: 2,
             seed: 8,
             nodes: 3,
@@ -196,5 +301,6 @@ pub(crate) fn example() -> Hunt {
             reason: "a stale value".into(),
             folder: Some("runs/2".into()),
         }],
+        ..Hunt::default()
     }
 }

@@ -18,6 +18,7 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
             absent.display()
         ));
     }
+    runs = runs.into_iter().flat_map(runs_in).collect();
     if runs.is_empty() {
         runs = unhealed(Path::new(DEFAULT_RUNS_ROOT));
         if runs.is_empty() {
@@ -42,6 +43,14 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
         }
     }
     code
+}
+
+/// A hunt stands for those of its runs that have left something behind, if any has.
+fn runs_in(folder: PathBuf) -> Vec<PathBuf> {
+    let is_hunt = folder.join(record::HUNT_FILE).is_file();
+    let runs = is_hunt.then(|| super::hunt::unhealed_runs(&folder));
+    runs.filter(|runs| !runs.is_empty())
+        .unwrap_or_else(|| vec![folder])
 }
 
 fn print_line(line: &str) {

@@ -19,7 +19,6 @@ mod place;
 mod planted;
 mod recorded_run;
 mod replay;
-mod results;
 mod run;
 mod scale_args;
 mod selection;
@@ -115,7 +114,7 @@ enum Command {
         #[arg(value_enum, default_value = "scenario")]
         of: FileKind,
     },
-    /// Print what a Kubernetes cluster needs for `chaos run --on`, or the reference store for one, for `kubectl apply`.
+    /// Print what a Kubernetes cluster needs for `chaos run --on`, a Job that hunts, or the reference store, for `kubectl apply`.
     Manifests(manifests::ManifestArgs),
     #[command(flatten)]
     Manual(reports::Manual),
@@ -205,7 +204,7 @@ fn dispatch(command: Command) -> ExitCode {
         },
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),
         Command::Run(arguments) => run::main(arguments),
-        Command::Hunt(arguments) => hunt::main(&arguments),
+        Command::Hunt(arguments) => hunt::main(arguments),
         Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),

@@ -2,12 +2,8 @@
 
 use std::path::Path;
 
-use edges::output::{Destination, check_directory};
-
-/// Checks a file, or opens a pipe or a device.
-pub(super) fn open_output(path: &Path) -> Result<Destination, String> {
-    Destination::open(path).map_err(|error| format!("error: cannot write {}: {error}", path.display()))
-}
+use edges::output::check_directory;
+pub(super) use reports::internal::open_output;
 
 /// Why nothing can be written to this directory.
 pub(super) fn folder_error(folder: &Path) -> Option<String> {

@@ -40,7 +40,7 @@ impl RecordedRun {
     /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran
     /// before. Returns an error message if the run cannot be repeated.
     pub(super) fn read(path: &Path, on: Option<&Path>) -> Result<RecordedRun, String> {
-        let path = &lasting_path(path);
+        let path = &run_of_find(lasting_path(path));
         if path.join(SUITE_FILE).is_file() {
             let message = "is a suite; name the directory of one of its runs";
             return Err(format!("error: {} {message}", path.display()));
@@ -153,6 +153,20 @@ fn lasting_path(given: &Path) -> PathBuf {
         Ok(target) => path.with_file_name(target),
         Err(_) => path,
     }
+}
+
+/// A hunt stands for the run of its most severe find.
+fn run_of_find(path: PathBuf) -> PathBuf {
+    let hunt = record::Hunt::read(&path).ok().flatten();
+    let Some(find) = hunt.as_ref().and_then(|hunt| hunt.finds.first()) else {
+        return path;
+    };
+    let run = path.join(&find.folder);
+    print_stderr(&printable(&format!(
+        "note: using {}, the first find of the hunt",
+        run.display()
+    )));
+    run
 }
 
 /// The file that says where to run the nodes: the one that the user names now, or else the copy in the directory, or else the

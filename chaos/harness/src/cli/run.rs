@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use reports::internal::ResultArgs;
 use reports::record::drawn_seed;
 
 use super::display::DisplayArgs;
@@ -12,7 +13,6 @@ use super::evidence::EvidenceArgs;
 use super::gallery;
 use super::outputs::new_folder_error;
 use super::place::load_place;
-use super::results::ResultArgs;
 use super::scale_args::ScaleArgs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};

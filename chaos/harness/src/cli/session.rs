@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use hosts::place::Inventory;
 use hosts::yaml::show_problems;
+use reports::internal::Results;
 use reports::record::{
     DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
     unix_time_ms,
@@ -333,7 +334,7 @@ impl<'a> Session<'a> {
         }
         self.arguments
             .results
-            .update_junit(self.collection.suite(), &self.stores)
+            .update_junit(Results::Suite(self.collection.suite(), &self.stores))
     }
 
     fn report_failure(&mut self, result: Result<(), Box<dyn Error>>) {
@@ -348,7 +349,7 @@ impl<'a> Session<'a> {
         let (suite, results) = (self.collection.suite(), &self.arguments.results);
         let written = [
             self.print_summary(),
-            results.finish_junit(suite, &self.stores),
+            results.finish_junit(Results::Suite(suite, &self.stores)),
             self.append_summary(),
         ];
         for result in written {
@@ -394,7 +395,8 @@ impl<'a> Session<'a> {
     }
 
     fn append_summary(&self) -> Result<(), Box<dyn Error>> {
-        Ok(self.arguments.results.append_summary(self.collection.suite())?)
+        let results = Results::Suite(self.collection.suite(), &self.stores);
+        Ok(self.arguments.results.append_summary(results)?)
     }
 }
 

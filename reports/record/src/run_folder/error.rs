@@ -25,6 +25,17 @@ pub enum RecordError {
         /// The given path.
         path: PathBuf,
     },
+    /// The directory is that of a hunt, where a single run is needed.
+    #[doc(hidden)]
+    #[error(
+        "{} is a hunt, and this needs a single run; name one of those in {}, which `reports show` lists with the finds",
+        path.display(),
+        path.join("runs").display()
+    )]
+    IsAHunt {
+        /// The given path.
+        path: PathBuf,
+    },
     /// Written by a newer tool.
     #[error(
         "{} has schema version {found}, but this tool supports only up to {SCHEMA_VERSION}; update `{tool}`{}",

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::error::io_error;
 use super::messages::{MESSAGES_FILE, Messages};
 use super::{
-    History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, Load, Manifest, RecordError,
-    SCHEMA_VERSION, rfc3339,
+    HUNT_FILE, History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, Load, Manifest,
+    RecordError, SCHEMA_VERSION, rfc3339,
 };
 use crate::Episodes;
 use crate::effects::FaultEffect;
@@ -81,7 +81,11 @@ impl RunFolder {
             _ => {}
         }
         if !RUN_FILES.iter().any(|name| path.join(name).is_file()) {
-            return Err(RecordError::NotARun { path });
+            return Err(if path.join(HUNT_FILE).is_file() {
+                RecordError::IsAHunt { path }
+            } else {
+                RecordError::NotARun { path }
+            });
         }
         let folder = RunFolder { path };
         // The other files have no version of their own.
@@ -377,7 +381,7 @@ fn check_schema_text(path: &Path, text: &[u8]) -> Result<(), RecordError> {
             path: path.to_owned(),
             found,
             tool: match header.kind.as_ref().and_then(|k| k.as_str()) {
-                Some("chaos" | "suite") => "chaos` and `reports".into(),
+                Some("chaos" | "suite" | "hunt") => "chaos` and `reports".into(),
                 Some("load") => "loadgen` and `reports".into(),
                 _ => "reports".into(),
             },

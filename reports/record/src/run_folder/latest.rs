@@ -1,4 +1,4 @@
-//! `latest`: the run that started last.
+//! `latest`: the run or hunt that started last.
 //!
 //! The symbolic link of that name is for browsers and shells, and cannot be relied on: archives drop it or turn it into a copy, and some
 //! file systems have no links. So [`newest`] goes by the start times of the runs, and uses the link only among runs of the same second.
@@ -14,7 +14,9 @@ use serde::Deserialize;
 
 use super::error::io_error;
 use super::folder::RUN_FILES;
-use super::{DEFAULT_RUNS_ROOT, MANIFEST_FILE, RecordError, RunFolder, SUITE_FILE, Suite, drawn_seed};
+use super::{
+    DEFAULT_RUNS_ROOT, HUNT_FILE, MANIFEST_FILE, RecordError, RunFolder, SUITE_FILE, Suite, drawn_seed,
+};
 
 /// Name of the link.
 pub const LATEST: &str = "latest";
@@ -96,7 +98,7 @@ pub fn is_default_root(root: &Path) -> bool {
 pub fn is_copy(root: &Path) -> bool {
     let link = root.join(LATEST);
     !link.is_symlink()
-        && link.join(MANIFEST_FILE).is_file()
+        && manifest_of(&link).is_file()
         && runs(root).iter().any(|run| run.is_marked && run.is_original)
 }
 
@@ -124,7 +126,7 @@ struct Candidate {
 fn runs(root: &Path) -> Vec<Candidate> {
     let link = root.join(LATEST);
     let mut search = Search {
-        marked: read_document(&link.join(MANIFEST_FILE)).ok(),
+        marked: read_document(&manifest_of(&link)).ok(),
         now: SystemTime::now(),
         found: Vec::new(),
     };
@@ -194,14 +196,17 @@ impl Search {
         #[derive(Deserialize)]
         struct Start {
             started_at: String,
+            /// A hunt starts again when it is resumed.
+            continued_at: Option<String>,
         }
 
         if is_run(folder) {
-            let manifest = read_document(&folder.join(MANIFEST_FILE)).ok();
+            let manifest = read_document(&manifest_of(folder)).ok();
             let start = manifest
                 .as_ref()
                 .and_then(|text| serde_json::from_slice::<Start>(text).ok());
-            let started = start.and_then(|start| humantime::parse_rfc3339(&start.started_at).ok());
+            let start = start.map(|start| start.continued_at.unwrap_or(start.started_at));
+            let started = start.and_then(|start| humantime::parse_rfc3339(&start).ok());
             let started = started.or(named_at).unwrap_or_else(|| modified(folder));
             self.found.push(self.candidate(folder, started, manifest));
         } else if depth > 0 {
@@ -219,7 +224,7 @@ impl Search {
             is_original: true,
             is_marked,
             modified: match manifest {
-                Some(_) => modified(&folder.join(MANIFEST_FILE)),
+                Some(_) => modified(&manifest_of(folder)),
                 None => modified(folder),
             },
             path: folder.to_owned(),
@@ -267,8 +272,20 @@ fn folders(folder: &Path) -> impl Iterator<Item = PathBuf> {
     folders.map(|entry| folder.join(entry.file_name()))
 }
 
+/// A hunt counts as one run, whatever runs it contains.
 fn is_run(folder: &Path) -> bool {
-    RUN_FILES.iter().any(|name| folder.join(name).is_file())
+    let mut names = RUN_FILES.iter().chain([&HUNT_FILE]);
+    names.any(|name| folder.join(name).is_file())
+}
+
+/// The file that says when a run or hunt started.
+fn manifest_of(folder: &Path) -> PathBuf {
+    let hunt = folder.join(HUNT_FILE);
+    if hunt.is_file() {
+        hunt
+    } else {
+        folder.join(MANIFEST_FILE)
+    }
 }
 
 fn modified(path: &Path) -> SystemTime {

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use record::latest::{self, LATEST};
-use record::{DEFAULT_RUNS_ROOT, RecordError, RunFolder};
+use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, RecordError, RunFolder};
 
 use crate::{printable, with_causes};
 
@@ -69,7 +69,7 @@ fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
         // A run with `--out NAME` leaves a link here, which must not hide later runs.
         let local = here.join(LATEST);
         let is_ours = latest::is_default_root(here)
-            || (local.is_symlink() && RunFolder::open(&local).is_ok())
+            || (local.is_symlink() && (RunFolder::open(&local).is_ok() || local.join(HUNT_FILE).is_file()))
             || latest::is_copy(here);
         let newest = match (is_ours, local.exists()) {
             (true, _) => latest::newest(&[here, root]),

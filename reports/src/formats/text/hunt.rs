@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use record::{Find, HUNT_PAGE, Hunt, REPORT_FILE, Reproduction, format};
+use record::{Find, HUNT_PAGE, Hunt, format};
 
 use crate::colour::{ColorMode, Line};
 use crate::view::hunt as view;
@@ -32,8 +32,20 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
         let padding = " ".repeat(15_usize.saturating_sub(label.len()));
         lines.push(Line::faint(label, &format!("{padding}{text}")));
     };
-    if hunt.run_count() > 0 {
-        let (episodes, outcomes) = (format::plural(hunt.episodes, "episode"), view::outcomes(hunt));
+    if let Some(shard) = hunt.shard {
+        fact(
+            "shard:",
+            format!("{shard}; `reports merge` takes the directories of all"),
+        );
+    }
+    if let Some(shards) = view::counted_shards(hunt) {
+        fact("shards:", format!("{shards} counted"));
+    }
+    if hunt.counts.runs() > 0 {
+        let (episodes, outcomes) = (
+            format::plural(hunt.counts.episodes, "episode"),
+            view::outcomes(hunt),
+        );
         let times = view::failover_times(hunt).map(|times| format!("; T = {times}"));
         fact(
             "runs:",
@@ -42,32 +54,39 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
     }
     fact("situations:", format!("{} reached", view::situations(hunt)));
     // If no situation was reached, a list of the missed ones is uninformative.
-    let missed = hunt.missed().filter(|_| hunt.reached().next().is_some());
+    let missed = hunt
+        .counts
+        .missed()
+        .filter(|_| hunt.counts.reached().next().is_some());
     for (number, situation) in missed.enumerate() {
         fact(
             if number == 0 { "never reached:" } else { "" },
             situation.about.clone(),
         );
     }
-    for (number, (situation, why)) in hunt.unreachable().enumerate() {
+    for (number, (situation, why)) in hunt.counts.unreachable().enumerate() {
         fact(
             if number == 0 { "not possible:" } else { "" },
             format!("{} ({why})", situation.about),
         );
     }
-    if !hunt.crash_points.is_empty() {
+    if !hunt.counts.crash_points.is_empty() {
         let cut = hunt
+            .counts
             .crash_points
             .iter()
             .filter(|point| point.before + point.after > 0)
             .count();
-        let all = format::plural(hunt.crash_points.len() as u64, "kind");
+        let all = format::plural(hunt.counts.crash_points.len() as u64, "kind");
         fact(
             "crash points:",
             format!("the power was cut at {cut} of {all} of operations on files"),
         );
     }
     fact("page:", folder.join(HUNT_PAGE).display().to_string());
+    if let Some(command) = view::resume_command(hunt, folder) {
+        fact("resume:", command);
+    }
     color.joined(&lines)
 }
 
@@ -82,12 +101,8 @@ fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {
         &after,
     )];
     let mut details = vec![find.reason.clone()];
-    let run = folder.join(&find.folder).join(REPORT_FILE);
-    details.push(format!("run:      {}", run.display()));
-    details.extend(view::reproduction(find).map(|text| format!("scenario: {text}")));
-    if let Reproduction::Shrunk(shrunk) = &find.reproduction {
-        details.push(format!("repeat:   {}", format::command(&shrunk.command)));
-    }
+    let facts = view::facts(find, folder).into_iter();
+    details.extend(facts.map(|(label, text)| format!("{:10}{text}", format!("{label}:"))));
     lines.extend(details.iter().map(|line| Line::from(format!("     {line}"))));
     lines
 }
@@ -128,7 +143,7 @@ VIOLATION  1 find in 3 runs
     fn a_find_that_was_not_shrunk_says_why_and_what_would_help() {
         let mut hunt = view::example();
         let why = record::NotShrunk::RunTooLong;
-        hunt.finds[0].reproduction = Reproduction::NotTried { why };
+        hunt.finds[0].reproduction = record::Reproduction::NotTried { why };
         let summary = |hunt: &Hunt| hunt_summary(hunt, Path::new("hunt"), ColorMode::Never);
         assert!(summary(&hunt).contains("held no whole run") && !summary(&hunt).contains("recovers_within"));
         hunt.finds[0].avoidable_wait = Some(60_000_000_000);

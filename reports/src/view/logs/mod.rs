@@ -93,7 +93,7 @@ impl JudgedRun<'_> {
 }
 
 /// The relative path from the directory of a file to another directory.
-fn way_from(file: &Path, to: &Path) -> Option<PathBuf> {
+pub(crate) fn way_from(file: &Path, to: &Path) -> Option<PathBuf> {
     let file = std::path::absolute(file).ok()?;
     // The directory of the file may not exist yet.
     let mut above = file.ancestors().skip(1).enumerate();

@@ -15,6 +15,9 @@ use crate::scenario::Scenario;
 use crate::syntax::{FileEvent, FilePattern};
 use crate::verdict::Exploration;
 
+/// A store that gives its files random names has ever new points. Beyond this many, a new one replaces the least known.
+const POINTS_MAX: usize = 500;
+
 /// By operation and pattern of files. The order of operations puts changes of names, which are rare and risky, first.
 #[derive(Default)]
 pub(super) struct CrashPoints(BTreeMap<(Operation, String), Point>);
@@ -40,9 +43,39 @@ impl Point {
 }
 
 impl CrashPoints {
+    /// The points of a record.
+    pub(super) fn of(counts: &[CrashPointCount]) -> CrashPoints {
+        let points = counts.iter().filter_map(|count| {
+            let point = Point {
+                is_seen_under_load: count.is_seen_under_load,
+                sightings: count.sightings,
+                tries: count.tries.max(count.before + count.after),
+                before: count.before,
+                after: count.after,
+            };
+            let operation = Operation::deserialize(json!(count.operation)).ok()?;
+            Some(((operation, count.files.clone()), point))
+        });
+        CrashPoints(points.collect())
+    }
+
+    fn make_room(&mut self) {
+        let least = self
+            .0
+            .iter()
+            .min_by_key(|(_, point)| (point.before + point.after, point.sightings));
+        if let Some(key) = least.map(|(key, _)| key.clone()) {
+            self.0.remove(&key);
+        }
+    }
+
     pub(super) fn learn(&mut self, run: &Exploration) {
         for seen in &run.file_operations {
-            let point = self.0.entry((seen.operation, seen.files.clone())).or_default();
+            let key = (seen.operation, seen.files.clone());
+            if self.0.len() >= POINTS_MAX && !self.0.contains_key(&key) {
+                self.make_room();
+            }
+            let point = self.0.entry(key).or_default();
             point.is_seen_under_load |= !seen.is_of_restart;
             point.sightings += 1;
         }
@@ -103,20 +136,15 @@ impl CrashPoints {
     }
 
     pub(super) fn counts(&self) -> Vec<CrashPointCount> {
-        let counts = self.0.iter().map(
-            |(
-                (operation, files),
-                &Point {
-                    tries, before, after, ..
-                },
-            )| CrashPointCount {
-                operation: operation.to_string(),
-                files: files.clone(),
-                tries,
-                before,
-                after,
-            },
-        );
+        let counts = self.0.iter().map(|((operation, files), point)| CrashPointCount {
+            operation: operation.to_string(),
+            files: files.clone(),
+            tries: point.tries,
+            before: point.before,
+            after: point.after,
+            sightings: point.sightings,
+            is_seen_under_load: point.is_seen_under_load,
+        });
         counts.collect()
     }
 }
@@ -212,6 +240,32 @@ mod tests {
         assert_eq!(
             Vec::from_iter(points.counts().iter().map(|one| (one.tries, one.after))),
             [(1, 1), (1, 0)]
+        );
+        assert_eq!(
+            shown(&CrashPoints::of(&points.counts())),
+            shown(&points),
+            "a resumed hunt aims the same"
+        );
+    }
+
+    #[test]
+    fn files_with_random_names_do_not_add_up_or_push_out_the_others() {
+        let mut points = CrashPoints::default();
+        for run in 0..2 * POINTS_MAX {
+            let seen = ["log".to_owned(), format!("temporary-{run}")].map(|files| SeenOperation {
+                operation: Operation::Sync,
+                files,
+                is_of_restart: false,
+            });
+            points.learn(&Exploration {
+                file_operations: seen.into(),
+                ..Exploration::default()
+            });
+        }
+        let counts = points.counts();
+        assert_eq!(
+            (counts.len(), counts[0].sightings),
+            (POINTS_MAX, 2 * POINTS_MAX as u64)
         );
     }
 }

@@ -13,12 +13,12 @@ use super::super::run::options;
 use super::super::selection::SelectedScenario;
 use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
 use super::Hunter;
-use super::ledger::{Ended, Entry, headline};
+use super::directory::{RUNS, SHRUNK};
+use super::ledger::{Ended, Entry, Search, headline};
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
 use crate::sim;
-use crate::symptom::Symptom;
 use crate::verdict::Exploration;
 
 /// The episodes of a run take about this many times `T`. Then a new cluster, with other settings, is worth its start.
@@ -59,55 +59,116 @@ impl Hunter<'_> {
 
     async fn run_all(&self) -> Result<(), Box<dyn Error>> {
         while !*self.stop.borrow() {
+            let left_over = self.ledger().next_left_to_shrink();
+            if let Some((find, run)) = left_over {
+                self.shrink(find, &self.folder.path().join(run)).await?;
+                continue;
+            }
             let Some(load) = self.time_for_load() else { break };
-            let Some((number, seed)) = self.ledger().next_run() else {
+            let Some((number, seed)) = self.ledger().next_run(self.elapsed()) else {
                 break;
             };
-            let mut scenario = Scenario {
-                duration: Span(load).into(),
-                ..draw(&self.selected, self.place.as_ref(), seed)
-            };
-            if scenario.has_crash_points(self.place.as_ref(), &super::super::executable()) {
-                self.ledger()
-                    .crash_points
-                    .aim(&mut scenario, self.arguments.crash_model);
-            }
-            let name = format!("runs/{number}");
-            let folder = self.folder.path().join(&name);
-            let started = Instant::now();
-            let (verdict, exploration) = match self.arguments.engine {
-                Engine::Process => self.execute(&scenario, seed, &folder).await?,
-                Engine::Sim => sim::explore(&scenario, seed, false).await,
-            };
-            let entry = self.ledger().add(Ended {
-                number,
-                seed,
-                scenario: &scenario,
-                verdict: &verdict,
-                exploration: &exploration,
-                folder: &name,
-                took: started.elapsed(),
-                after: self.started.elapsed(),
-            });
-            self.tell(number, &verdict, &exploration, &entry);
-            let to_shrink = entry.new_find.filter(|_| verdict.outcome >= Outcome::Liveness);
-            if to_shrink.is_some() && self.stops_at_first_find() {
-                self.ledger().end(HuntEnd::FirstFind);
-                self.stop.send_replace(true);
-            }
-            match (self.arguments.engine, entry.is_kept) {
-                (Engine::Process, false) => remove(&folder)?,
-                (Engine::Sim, true) => self.record_simulation(&scenario, seed, &verdict, &folder).await?,
-                _ => {}
-            }
-            if entry.is_kept && !entry.keeps_data {
-                runner::remove_data(&RunFolder::open(&folder)?);
-            }
-            if let Some(find) = to_shrink {
-                self.shrink(find, &folder, Symptom::of(&verdict)).await?;
-            }
+            self.run_one(number, seed, load).await?;
         }
         Ok(())
+    }
+
+    async fn run_one(&self, number: u64, seed: u64, load: Duration) -> Result<(), Box<dyn Error>> {
+        let scenario = self.scenario(seed, load);
+        let name = format!("{RUNS}/{number}");
+        let folder = self.folder.path().join(&name);
+        let started = Instant::now();
+        let (verdict, exploration) = match self.arguments.engine {
+            Engine::Process => self.execute(&scenario, seed, &folder).await?,
+            Engine::Sim => sim::explore(&scenario, seed, false).await,
+        };
+        if self.is_cut_short(&verdict) {
+            return self.leave_uncounted(number, &folder);
+        }
+        let ended = Ended {
+            number,
+            seed,
+            scenario: &scenario,
+            verdict: &verdict,
+            exploration: &exploration,
+            folder: &name,
+            took: started.elapsed(),
+            after: self.elapsed(),
+        };
+        let is_worth_recording = self.ledger().would_keep(&ended);
+        let recorded = match self.arguments.engine {
+            Engine::Sim if is_worth_recording => {
+                self.record_simulation(&scenario, seed, &verdict, &folder).await
+            }
+            _ => Ok(()),
+        };
+        // A find counts even if its run cannot be written.
+        let (entry, to_shrink) = self.count(&ended);
+        self.tell(number, &verdict, &exploration, &entry);
+        recorded?;
+        if entry.is_kept {
+            // At once, because a run on processes may not fail again when it is repeated.
+            self.save()?;
+            if !entry.keeps_data {
+                runner::remove_data(&RunFolder::open(&folder)?);
+            }
+        } else if folder.exists() {
+            remove(&folder)?;
+        }
+        match to_shrink {
+            Some(find) => self.shrink(find, &folder).await,
+            None => Ok(()),
+        }
+    }
+
+    fn scenario(&self, seed: u64, load: Duration) -> Scenario {
+        let mut scenario = Scenario {
+            duration: Span(load).into(),
+            ..draw(&self.selected, self.place.as_ref(), seed)
+        };
+        if scenario.has_crash_points(self.place.as_ref(), &super::super::executable()) {
+            self.ledger()
+                .crash_points
+                .aim(&mut scenario, self.arguments.crash_model);
+        }
+        scenario
+    }
+
+    /// Whether a run on processes says nothing because the hunt was stopped. One that was overdue says that the store may hang.
+    fn is_cut_short(&self, verdict: &Verdict) -> bool {
+        let is_interrupted = *self.interrupt.borrow();
+        match verdict.outcome {
+            Outcome::Interrupted => is_interrupted || !self.is_overdue(),
+            // The signal may have reached the nodes too.
+            Outcome::Inconclusive | Outcome::Error => {
+                is_interrupted && self.arguments.engine == Engine::Process
+            }
+            Outcome::Pass | Outcome::Liveness | Outcome::Violation => false,
+        }
+    }
+
+    /// A user who has interrupted a run may want to see why it took so long, so it stays until it is repeated.
+    fn leave_uncounted(&self, number: u64, folder: &Path) -> Result<(), Box<dyn Error>> {
+        if !*self.interrupt.borrow() {
+            return Ok(remove(folder)?);
+        }
+        let line = format!("run {number}: interrupted, and not counted: {}", folder.display());
+        self.progress.tell(&line);
+        Ok(())
+    }
+
+    /// Adds a run to the ledger, together with the end of the hunt if it is to stop there. Also returns the find to shrink.
+    fn count(&self, ended: &Ended<'_>) -> (Entry, Option<usize>) {
+        let mut ledger = self.ledger();
+        let entry = ledger.add(ended);
+        let to_shrink = entry
+            .new_find
+            .filter(|_| ended.verdict.outcome >= Outcome::Liveness);
+        if to_shrink.is_some() && self.stops_at_first_find() {
+            ledger.end(HuntEnd::FirstFind);
+            self.stop.send_replace(true);
+        }
+        (entry, to_shrink)
     }
 
     /// How long the load of the next run may last; nothing if no run fits any more.
@@ -136,7 +197,7 @@ impl Hunter<'_> {
             folder.to_owned(),
             seed,
         )?;
-        // A simulation is not interrupted: it is short, and the record of the hunt already refers to it.
+        // A simulation is not interrupted: it is short, and its verdict is known.
         let stop = match self.arguments.engine {
             Engine::Process => self.stop.subscribe(),
             Engine::Sim => tokio::sync::watch::channel(false).1,
@@ -147,7 +208,7 @@ impl Hunter<'_> {
         }
         let finished = executed.result?;
         if let Some(store) = finished.manifest().store() {
-            self.ledger().name_store(store);
+            self.ledger().name_store(store)?;
         }
         Ok((finished.verdict().clone(), finished.exploration))
     }
@@ -195,13 +256,13 @@ impl Hunter<'_> {
     }
 
     /// Shrinks a new find, within its share of the time.
-    async fn shrink(&self, find: usize, run: &Path, symptom: Symptom) -> Result<(), Box<dyn Error>> {
+    async fn shrink(&self, find: usize, run: &Path) -> Result<(), Box<dyn Error>> {
         let (left, is_last) = (self.time_left(), self.stops_at_first_find());
         let Some(budget) = self.ledger().begin_shrinking(find, left, is_last) else {
             return Ok(());
         };
         let started = Instant::now();
-        let result = self.reproduce(find, run, &symptom, budget).await;
+        let result = self.reproduce(find, run, budget).await;
         let reproduction = result.as_ref().map_or(
             Reproduction::NotTried {
                 why: NotShrunk::Error,
@@ -216,19 +277,60 @@ impl Hunter<'_> {
             }
             Reproduction::Shrunk(shrunk) => self.progress.tell(&format!("  shrunk to {}", shrunk.size)),
         }
-        self.ledger()
-            .end_shrinking(find, reproduction, budget.saturating_sub(started.elapsed()));
-        result.map(drop)
+        let search = Search {
+            reproduction,
+            budget,
+            took: started.elapsed(),
+            is_interrupted: *self.interrupt.borrow(),
+        };
+        self.ledger().end_shrinking(find, search);
+        result.and_then(|_| self.save())
+    }
+
+    /// Reads the run of a find. The directory of a resumed hunt may come from anybody, so the run may name no program, file or host that
+    /// the options do not. Returns an error message.
+    fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
+        let recorded = RecordedRun::read(run, self.arguments.on.as_deref())?;
+        let (theirs, arguments) = (&recorded.scenario.scenario, &recorded.arguments);
+        let ours = draw(&self.selected, self.place.as_ref(), recorded.seed);
+        let chosen = runner::hazards(&ours, &self.arguments.node_arguments, None);
+        let named = runner::hazards(theirs, &arguments.node_arguments, arguments.toxiproxy.as_deref());
+        let file = |scenario: &Scenario| scenario.cluster.target.user_file().map(|file| &file.text);
+        if recorded.names_place
+            || file(theirs) != file(&ours)
+            || named.iter().any(|one| !chosen.contains(one))
+        {
+            return Err(format!(
+                "{} was made with another store, place or settings than this hunt has",
+                run.display()
+            ));
+        }
+        Ok(recorded)
     }
 
     async fn reproduce(
         &self,
         find: usize,
         run: &Path,
-        symptom: &Symptom,
         budget: Duration,
     ) -> Result<Reproduction, Box<dyn Error>> {
-        let recorded = RecordedRun::read(run, self.arguments.on.as_deref())?;
+        let recorded = self.recorded(run).and_then(|recorded| {
+            let symptom = recorded.symptom.clone();
+            Ok((
+                symptom.ok_or(format!("{} has no verdict", run.display()))?,
+                recorded,
+            ))
+        });
+        let (symptom, recorded) = match recorded {
+            Ok(recorded) => recorded,
+            Err(error) => {
+                self.progress
+                    .tell(&format!("  not shrunk: {}", error.trim_start_matches("error: ")));
+                return Ok(Reproduction::NotTried {
+                    why: NotShrunk::Error,
+                });
+            }
+        };
         let effort = Effort {
             tries: match self.arguments.engine {
                 Engine::Process => TRIES_ON_PROCESSES,
@@ -237,10 +339,15 @@ impl Hunter<'_> {
             budget,
             is_part_of_hunt: true,
         };
-        let name = format!("shrunk/{}", self.ledger().name_of(find));
+        let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
+        if folder.exists() {
+            // It is from a search that was cut short, and the record on the disk may refer to it.
+            self.save()?;
+            remove(&folder)?;
+        }
         Ok(
-            match shrink_run(recorded, symptom, &folder, effort, self.interrupt.clone()).await? {
+            match shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await? {
                 Shrinking::NotReproduced { runs: 0, had_errors } => Reproduction::NotTried {
                     why: if *self.interrupt.borrow() {
                         NotShrunk::Interrupted

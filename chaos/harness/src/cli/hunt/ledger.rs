@@ -1,22 +1,20 @@
-//! What a hunt has learnt so far, and the verdict that follows from it. It has no clock and no disk.
+//! What a hunt has learnt so far, and what it has yet to do. It has no clock and no disk.
 
-use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use record::format::{count, plural};
 use record::{
-    CheckName, CheckStatus, Find, Hunt, HuntEnd, HuntRun, Nanos, NotShrunk, Outcome, Reproduction, Verdict,
+    CheckName, CheckStatus, Checkpoint, Find, Hunt, HuntCounts, HuntEnd, HuntRun, Nanos, NotShrunk, Outcome,
+    Reproduction, SituationCount, Verdict,
 };
+use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
 use super::crash_points::CrashPoints;
 use crate::scenario::Scenario;
 use crate::symptom::Symptom;
 use crate::verdict::Exploration;
 
-/// Later runs are only counted, unless their directories are kept.
-const RUNS_LISTED_MAX: usize = 200;
-/// This many runs keep their directories for each outcome that says nothing about the store.
-const UNDECIDED_KEPT_MAX: u64 = 3;
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
 /// The shortest load that is worth a run, in multiples of `T`.
@@ -25,15 +23,17 @@ const LOAD_MIN: u32 = 15;
 const SHRINKING_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Ledger {
-    /// The record of the hunt, with its finds in the order of discovery.
+    /// The record of the hunt. Its finds keep their places.
     hunt: Hunt,
+    /// Its `open_runs` are those that wait to be repeated.
+    checkpoint: Checkpoint,
+    /// The runs that this process has started and not counted, each with the time of its start.
+    under_way: BTreeMap<u64, Duration>,
+    /// The finds whose shrinking a stop has cut short, and that no job has taken yet.
+    left_to_shrink: Vec<usize>,
     pub(super) crash_points: CrashPoints,
-    started_runs: u64,
     errors_in_a_row: u32,
-    /// Why the hunt could not go on.
-    failure: Option<String>,
-    /// The overhead (time outside the load) and the `T` of the last conclusive run.
-    pace: Option<(Duration, Duration)>,
+    /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
     shrinking: u32,
     may_shrink: bool,
@@ -63,43 +63,77 @@ pub(super) struct Entry {
     pub(super) new_find: Option<usize>,
 }
 
+/// How the shrinking of a find has ended.
+pub(super) struct Search {
+    pub(super) reproduction: Reproduction,
+    /// What [`Ledger::begin_shrinking`] has reserved.
+    pub(super) budget: Duration,
+    pub(super) took: Duration,
+    pub(super) is_interrupted: bool,
+}
+
 impl Ledger {
-    pub(super) fn new(hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
+    /// Goes on from a record, which may be new.
+    pub(super) fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
+        let checkpoint = hunt.checkpoint.take().unwrap_or_default();
+        let finds = (0..hunt.finds.len()).rev();
         Ledger {
-            hunt,
-            crash_points: CrashPoints::default(),
-            started_runs: 0,
+            left_to_shrink: finds
+                .filter(|find| checkpoint.to_shrink.contains(&hunt.finds[*find].folder))
+                .collect(),
+            crash_points: CrashPoints::of(&hunt.counts.crash_points),
+            under_way: BTreeMap::new(),
             errors_in_a_row: 0,
-            failure: None,
-            pace: None,
-            time_for_shrinking,
+            time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             shrinking: 0,
             may_shrink: !time_for_shrinking.is_zero(),
+            hunt,
+            checkpoint,
         }
     }
 
-    /// The number and the seed of a new run, unless the hunt has ended.
-    pub(super) fn next_run(&mut self) -> Option<(u64, u64)> {
-        (self.hunt.end == HuntEnd::Unfinished).then(|| {
-            self.started_runs += 1;
-            (
-                self.started_runs,
-                self.hunt.seed.wrapping_add(self.started_runs - 1),
-            )
-        })
+    /// The number and the seed of a run that starts `now`, unless the hunt has ended. Those that a stop has cut short come first.
+    pub(super) fn next_run(&mut self, now: Duration) -> Option<(u64, u64)> {
+        if self.hunt.end != HuntEnd::Unfinished {
+            return None;
+        }
+        let number = if self.checkpoint.open_runs.is_empty() {
+            self.checkpoint.started_runs += 1;
+            self.checkpoint.started_runs
+        } else {
+            self.checkpoint.open_runs.remove(0)
+        };
+        self.under_way.insert(number, now);
+        Some((number, self.hunt.seed.wrapping_add(number).wrapping_sub(1)))
+    }
+
+    /// A find whose shrinking a stop has cut short, with the directory of its run.
+    pub(super) fn next_left_to_shrink(&mut self) -> Option<(usize, String)> {
+        let find = self.left_to_shrink.pop()?;
+        Some((find, self.hunt.finds[find].folder.clone()))
     }
 
     /// The part of the time that is left for the load of a run on processes, if that is worth a run.
     pub(super) fn time_for_load(&self, left: Duration) -> Option<Duration> {
-        let Some((overhead, failover_time)) = self.pace else {
+        let Some((overhead, failover_time)) = self.checkpoint.pace else {
             return (!left.is_zero()).then(|| left * 2 / 3);
         };
-        left.checked_sub(overhead)
-            .filter(|load| *load >= failover_time * LOAD_MIN)
+        left.checked_sub(Duration::from_nanos(overhead))
+            .filter(|load| *load >= Duration::from_nanos(failover_time) * LOAD_MIN)
     }
 
-    pub(super) fn name_store(&mut self, store: String) {
-        self.hunt.store = store;
+    /// Takes the name and version that a run reports. Returns an error message if the store was replaced while the hunt was stopped.
+    pub(super) fn name_store(&mut self, store: String) -> Result<(), String> {
+        if self.hunt.counts.resumed > 0 && self.hunt.has_other_version_than(&store) {
+            let before = &self.hunt.store;
+            return Err(format!(
+                "the store is now {store}, but the hunt began in {before}; put that back, or begin a new hunt"
+            ));
+        }
+        if store != self.hunt.store_name() {
+            self.hunt.store = store;
+        }
+        Ok(())
     }
 
     /// Ends the hunt. Only the first reason is recorded.
@@ -112,35 +146,27 @@ impl Ledger {
     /// Ends the hunt with an error.
     pub(super) fn fail(&mut self, error: String) {
         self.end(HuntEnd::Error);
-        self.failure.get_or_insert(error);
+        self.hunt.error.get_or_insert(error);
     }
 
-    pub(super) fn add(&mut self, run: Ended<'_>) -> Entry {
+    /// Whether the record would refer to the directory of this run. If not, it never will.
+    pub(super) fn would_keep(&self, run: &Ended<'_>) -> bool {
+        let is_new = |find: Find| !self.hunt.finds.iter().any(|known| known.is_same(&find));
+        let outcome = run.verdict.outcome;
+        let is_example =
+            !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
+        is_example || run.find().is_some_and(is_new)
+    }
+
+    pub(super) fn add(&mut self, run: &Ended<'_>) -> Entry {
         let (verdict, exploration) = (run.verdict, run.exploration);
-        let failover_time = exploration.failover_time.map(|time| time.as_nanos() as Nanos);
-        let with_outcome = self.hunt.outcomes.entry(verdict.outcome).or_default();
-        *with_outcome += 1;
-        let is_example = !is_decided(verdict.outcome) && *with_outcome <= UNDECIDED_KEPT_MAX;
+        let is_kept = self.would_keep(run);
+        self.under_way.remove(&run.number);
+        self.hunt.counts.add(&run.counts(&self.hunt.counts.situations));
         self.crash_points.learn(exploration);
-        self.hunt.episodes += exploration.episodes;
-        self.hunt.acknowledged += exploration.acknowledged;
-        if let Some(time) = failover_time {
-            let (shortest, longest) = self.hunt.failover_times.unwrap_or((time, time));
-            self.hunt.failover_times = Some((shortest.min(time), longest.max(time)));
-        }
         if is_decided(verdict.outcome) {
-            self.pace = exploration
-                .failover_time
-                .map(|time| (run.took.saturating_sub(exploration.load), time));
-            for situation in &mut self.hunt.situations {
-                let times = exploration
-                    .situations
-                    .get(situation.name.as_str())
-                    .copied()
-                    .unwrap_or(0);
-                situation.count += times;
-                situation.runs += u64::from(times > 0);
-            }
+            let overhead = nanos(run.took.saturating_sub(exploration.load));
+            self.checkpoint.pace = exploration.failover_time.map(|time| (overhead, nanos(time)));
         }
         self.errors_in_a_row = if verdict.outcome == Outcome::Error {
             self.errors_in_a_row + 1
@@ -153,22 +179,9 @@ impl Ledger {
                 verdict.reason
             ));
         }
-        let new_find = self.add_find(&run);
-        let is_kept = new_find.is_some() || is_example;
+        let new_find = run.find().and_then(|find| self.add_find(find));
         if is_kept || self.hunt.runs.len() < RUNS_LISTED_MAX {
-            self.hunt.runs.push(HuntRun {
-                number: run.number,
-                seed: run.seed,
-                nodes: run.scenario.cluster.nodes.value,
-                with: run.scenario.cluster.settings(),
-                failover_time,
-                episodes: exploration.episodes,
-                acknowledged: exploration.acknowledged,
-                outcome: verdict.outcome,
-                allowed_anomaly: verdict.is_allowed_anomaly(),
-                reason: headline(verdict),
-                folder: is_kept.then(|| run.folder.to_owned()),
-            });
+            self.hunt.runs.push(run.listed(is_kept));
         }
         let keeps_data = new_find.is_some_and(|index| {
             let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
@@ -182,15 +195,149 @@ impl Ledger {
         }
     }
 
-    /// Counts a run for its find, if it has one. Returns the index of the find if it is new.
-    fn add_find(&mut self, run: &Ended<'_>) -> Option<usize> {
-        let verdict = run.verdict;
+    /// Counts the find of one run. Returns its index if it is new.
+    fn add_find(&mut self, find: Find) -> Option<usize> {
+        let finds = &mut self.hunt.finds;
+        if let Some(known) = finds.iter_mut().find(|known| known.is_same(&find)) {
+            known.runs += 1;
+            return None;
+        }
+        if find.outcome != Outcome::Pass {
+            self.checkpoint.to_shrink.push(find.folder.clone());
+        }
+        finds.push(find);
+        Some(finds.len() - 1)
+    }
+
+    /// A name for a directory, which no other find has.
+    pub(super) fn name_of(&self, find: usize) -> String {
+        let Find { check, folder, .. } = &self.hunt.finds[find];
+        format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
+    }
+
+    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
+    /// If there is no time, the find gets the reason, or keeps the result of a search that was cut short.
+    pub(super) fn begin_shrinking(&mut self, find: usize, left: Duration, is_last: bool) -> Option<Duration> {
+        let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
+        let obstacles = [
+            (!self.may_shrink, NotShrunk::TurnedOff),
+            (self.hunt.error.is_some(), NotShrunk::Error),
+            (left < SHRINKING_MIN, NotShrunk::HuntOver),
+            (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
+        ];
+        let find = &mut self.hunt.finds[find];
+        if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+            if matches!(find.reproduction, Reproduction::NotTried { .. }) {
+                find.reproduction = Reproduction::NotTried { why };
+            }
+            if why != NotShrunk::Error {
+                self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+            }
+            return None;
+        }
+        find.reproduction = Reproduction::NotTried {
+            why: NotShrunk::Pending,
+        };
+        let budget = share.min(left);
+        self.time_for_shrinking -= budget;
+        self.shrinking += 1;
+        Some(budget)
+    }
+
+    /// Takes the result of a search. One that the user has interrupted is repeated if the hunt is resumed, with the same time.
+    pub(super) fn end_shrinking(&mut self, find: usize, search: Search) {
+        let find = &mut self.hunt.finds[find];
+        find.reproduction = search.reproduction;
+        self.time_for_shrinking += search.budget.saturating_sub(search.took);
+        self.shrinking -= 1;
+        if !search.is_interrupted {
+            self.checkpoint.shrinking += nanos(search.took.min(search.budget));
+            self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+        }
+    }
+
+    /// `12 runs, 9 of 11 situations, 1 find`.
+    pub(super) fn status(&self) -> String {
+        let (reached, missed) = (
+            self.hunt.counts.reached().count(),
+            self.hunt.counts.missed().count(),
+        );
+        let shrinking = if self.shrinking > 0 { ", shrinking" } else { "" };
+        format!(
+            "{}, {reached} of {} situations, {}{shrinking}",
+            plural(self.hunt.counts.runs(), "run"),
+            reached + missed,
+            count(self.hunt.finds.len(), "find")
+        )
+    }
+
+    /// The record, with the verdict and the checkpoint if the hunt ended now.
+    pub(super) fn record(&self, elapsed: Duration) -> Hunt {
+        let mut checkpoint = self.checkpoint.clone();
+        checkpoint.open_runs.extend(self.under_way.keys());
+        checkpoint.open_runs.sort_unstable();
+        let oldest = self.under_way.values().min();
+        checkpoint.lost += oldest.map_or(0, |start| nanos(elapsed.saturating_sub(*start)));
+        let mut hunt = Hunt {
+            duration: nanos(elapsed),
+            checkpoint: Some(checkpoint),
+            ..self.hunt.clone()
+        };
+        hunt.counts.crash_points = self.crash_points.counts();
+        hunt.runs.sort_by_key(|run| run.number);
+        judge_hunt(&mut hunt);
+        hunt
+    }
+}
+
+impl Ended<'_> {
+    /// The counters of this one run. What it has reached only counts if it says something about the store.
+    fn counts(&self, situations: &[SituationCount]) -> HuntCounts {
+        let exploration = self.exploration;
+        let reached = situations.iter().filter_map(|situation| {
+            let count = *exploration.situations.get(situation.name.as_str())?;
+            Some(SituationCount {
+                count,
+                runs: count.min(1),
+                ..situation.clone()
+            })
+        });
+        HuntCounts {
+            outcomes: [(self.verdict.outcome, 1)].into(),
+            episodes: exploration.episodes,
+            acknowledged: exploration.acknowledged,
+            failover_times: exploration.failover_time.map(|time| (nanos(time), nanos(time))),
+            situations: reached.filter(|_| is_decided(self.verdict.outcome)).collect(),
+            ..HuntCounts::default()
+        }
+    }
+
+    fn listed(&self, is_kept: bool) -> HuntRun {
+        HuntRun {
+            number: self.number,
+            shard: None,
+            seed: self.seed,
+            nodes: self.scenario.cluster.nodes.value,
+            with: self.scenario.cluster.settings(),
+            failover_time: self.exploration.failover_time.map(nanos),
+            episodes: self.exploration.episodes,
+            acknowledged: self.exploration.acknowledged,
+            outcome: self.verdict.outcome,
+            allowed_anomaly: self.verdict.is_allowed_anomaly(),
+            reason: headline(self.verdict),
+            folder: is_kept.then(|| self.folder.to_owned()),
+        }
+    }
+
+    /// The find that this run would be the first of, if it has one.
+    fn find(&self) -> Option<Find> {
+        let verdict = self.verdict;
         let symptom = Symptom::of(verdict);
         let (check, pattern) = if symptom.is_violation() {
-            let episode = run
+            let episode = self
                 .exploration
                 .suspect
-                .and_then(|index| run.scenario.episodes.get(index));
+                .and_then(|index| self.scenario.episodes.get(index));
             (
                 symptom.checks.first()?,
                 episode.map(|episode| episode.name.value.clone()),
@@ -203,24 +350,16 @@ impl Ledger {
             let check = excused.find(|check| check.name != CheckName::Online);
             (&check.filter(|_| verdict.is_allowed_anomaly())?.name, None)
         };
-        let finds = &mut self.hunt.finds;
-        let is_same = |find: &&mut Find| {
-            find.outcome == verdict.outcome && find.check == *check && find.pattern == pattern
-        };
-        if let Some(known) = finds.iter_mut().find(is_same) {
-            known.runs += 1;
-            return None;
-        }
-        let file = run.scenario.cluster.target.user_file();
+        let file = self.scenario.cluster.target.user_file();
         let lacks_deadline = file.is_some_and(|file| file.recovers_within.is_none());
-        finds.push(Find {
+        Some(Find {
             outcome: verdict.outcome,
             check: check.clone(),
             pattern,
             reason: headline(verdict),
             runs: 1,
-            after: run.after.as_nanos() as Nanos,
-            folder: run.folder.to_owned(),
+            after: nanos(self.after),
+            folder: self.folder.to_owned(),
             reproduction: Reproduction::NotTried {
                 why: if symptom.is_violation() {
                     NotShrunk::Pending
@@ -228,169 +367,14 @@ impl Ledger {
                     NotShrunk::Allowed
                 },
             },
-            avoidable_wait: run.exploration.long_wait.filter(|_| lacks_deadline),
-        });
-        Some(finds.len() - 1)
-    }
-
-    /// A name for a directory, which no other find has.
-    pub(super) fn name_of(&self, find: usize) -> String {
-        let Find { check, folder, .. } = &self.hunt.finds[find];
-        format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
-    }
-
-    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
-    /// If there is no time, the find gets the reason.
-    pub(super) fn begin_shrinking(&mut self, find: usize, left: Duration, is_last: bool) -> Option<Duration> {
-        let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
-        let obstacles = [
-            (!self.may_shrink, NotShrunk::TurnedOff),
-            (self.failure.is_some(), NotShrunk::Error),
-            (left < SHRINKING_MIN, NotShrunk::HuntOver),
-            (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
-        ];
-        if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
-            self.hunt.finds[find].reproduction = Reproduction::NotTried { why };
-            return None;
-        }
-        let budget = share.min(left);
-        self.time_for_shrinking -= budget;
-        self.shrinking += 1;
-        Some(budget)
-    }
-
-    pub(super) fn end_shrinking(&mut self, find: usize, reproduction: Reproduction, unused: Duration) {
-        self.hunt.finds[find].reproduction = reproduction;
-        self.time_for_shrinking += unused;
-        self.shrinking -= 1;
-    }
-
-    /// `12 runs, 9 of 11 situations, 1 find`.
-    pub(super) fn status(&self) -> String {
-        let (reached, missed) = (self.hunt.reached().count(), self.hunt.missed().count());
-        let shrinking = if self.shrinking > 0 { ", shrinking" } else { "" };
-        format!(
-            "{}, {reached} of {} situations, {}{shrinking}",
-            plural(self.hunt.run_count(), "run"),
-            reached + missed,
-            count(self.hunt.finds.len(), "find")
-        )
-    }
-
-    /// The record, with the verdict if the hunt ended now.
-    pub(super) fn record(&self, elapsed: Duration) -> Hunt {
-        let mut hunt = self.hunt.clone();
-        hunt.finds.sort_by_key(|find| Reverse(find.outcome));
-        hunt.crash_points = self.crash_points.counts();
-        hunt.runs.sort_by_key(|run| run.number);
-        let statements = self.statements();
-        // The most severe statements come first.
-        let worst = statements
-            .iter()
-            .map(|(outcome, _)| *outcome)
-            .max()
-            .unwrap_or(Outcome::Pass);
-        let (leading, others): (Vec<_>, Vec<_>) =
-            statements.into_iter().partition(|(outcome, _)| *outcome == worst);
-        let lines: Vec<String> = leading.into_iter().chain(others).map(|(_, line)| line).collect();
-        Hunt {
-            duration: elapsed.as_nanos() as Nanos,
-            outcome: worst,
-            reason: lines.join("\n"),
-            ..hunt
-        }
-    }
-
-    /// All that decides the verdict, each with the outcome that it leads to.
-    fn statements(&self) -> Vec<(Outcome, String)> {
-        let hunt = &self.hunt;
-        let runs_with = |is_meant: fn(Outcome) -> bool| -> u64 {
-            let counts = hunt.outcomes.iter().filter(|(outcome, _)| is_meant(**outcome));
-            counts.map(|(_, runs)| runs).sum()
-        };
-        let decided = runs_with(is_decided);
-        let undecided = runs_with(|outcome| matches!(outcome, Outcome::Inconclusive | Outcome::Error));
-        let violations: Vec<&Find> = hunt
-            .finds
-            .iter()
-            .filter(|find| find.outcome != Outcome::Pass)
-            .collect();
-        let worst = violations.iter().rev().max_by_key(|find| find.outcome);
-        let mut statements = Vec::new();
-        if let Some(worst) = worst {
-            let failed = runs_with(|outcome| outcome >= Outcome::Liveness);
-            statements.push((worst.outcome, worst.reason.clone()));
-            let (finds, runs) = (count(violations.len(), "find"), plural(hunt.run_count(), "run"));
-            statements.push((worst.outcome, format!("{finds}: {failed} of {runs} failed")));
-        }
-        statements.extend(self.failure.clone().map(|failure| (Outcome::Error, failure)));
-        match hunt.end {
-            HuntEnd::Interrupted => statements.push((
-                Outcome::Interrupted,
-                "interrupted before its time was over".to_owned(),
-            )),
-            HuntEnd::Unfinished => statements.push((
-                Outcome::Interrupted,
-                "the hunt goes on, or it was killed".to_owned(),
-            )),
-            // Only a hunt that had its time is expected to have covered everything.
-            HuntEnd::Time if worst.is_none() => {
-                let missed = hunt.missed().count();
-                let errors = hunt.runs.iter().find(|run| run.outcome == Outcome::Error);
-                statements.extend(match errors {
-                    Some(run) if runs_with(|outcome| outcome == Outcome::Error) > decided => {
-                        Some((Outcome::Error, run.reason.clone()))
-                    }
-                    _ if decided == 0 => Some((
-                        Outcome::Inconclusive,
-                        "no run reached a verdict about the store".to_owned(),
-                    )),
-                    _ if undecided > decided => Some((
-                        Outcome::Inconclusive,
-                        "most runs reached no verdict about the store".to_owned(),
-                    )),
-                    _ if runs_with(|outcome| outcome == Outcome::Interrupted) > 0 => Some((
-                        Outcome::Inconclusive,
-                        "a run had not ended when the time was over, so the store may hang; the page links its run folder, for `chaos replay`"
-                            .to_owned(),
-                    )),
-                    _ if missed > 0 => {
-                        let missed = count(missed, "possible situation");
-                        Some((
-                            Outcome::Inconclusive,
-                            format!("{missed} never arose; hunt for longer"),
-                        ))
-                    }
-                    _ => None,
-                });
-            }
-            HuntEnd::Time | HuntEnd::FirstFind | HuntEnd::Error => {}
-        }
-        if worst.is_none() && decided > 0 {
-            statements.extend(
-                hunt.finds
-                    .first()
-                    .map(|allowed| (Outcome::Pass, allowed.reason.clone())),
-            );
-            statements.push((
-                Outcome::Pass,
-                format!("no violation in {}", plural(decided, "run")),
-            ));
-        }
-        if undecided > 0 {
-            let runs = plural(undecided, "run");
-            statements.push((
-                Outcome::Pass,
-                format!("{runs} decided nothing; the page says why"),
-            ));
-        }
-        statements
+            avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
+            shards: Vec::new(),
+        })
     }
 }
 
-/// Whether a run with this outcome says something about the store.
-fn is_decided(outcome: Outcome) -> bool {
-    matches!(outcome, Outcome::Pass | Outcome::Liveness | Outcome::Violation)
+fn nanos(time: Duration) -> Nanos {
+    time.as_nanos() as Nanos
 }
 
 pub(super) fn headline(verdict: &Verdict) -> String {
@@ -400,8 +384,6 @@ pub(super) fn headline(verdict: &Verdict) -> String {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-
-    use record::SituationCount;
 
     use super::*;
 
@@ -417,7 +399,11 @@ mod tests {
             unreachable: unreachable.map(str::to_owned),
         };
         let hunt = Hunt {
-            situations: vec![situation("possible", None), situation("other", Some("why"))],
+            seed: 101,
+            counts: HuntCounts {
+                situations: vec![situation("possible", None), situation("other", Some("why"))],
+                ..HuntCounts::default()
+            },
             ..Hunt::default()
         };
         Ledger::new(hunt, 40 * SECOND)
@@ -437,8 +423,8 @@ mod tests {
             episode("one"),
             episode("two")
         );
-        let (number, seed) = ledger.next_run().unwrap();
-        ledger.add(Ended {
+        let (number, seed) = ledger.next_run(Duration::ZERO).unwrap();
+        ledger.add(&Ended {
             number,
             seed,
             scenario: &Scenario::parse("a.yaml", &text).unwrap(),
@@ -458,6 +444,16 @@ mod tests {
             took: 25 * SECOND,
             after: SECOND,
         })
+    }
+
+    fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
+        let reproduction = Reproduction::NotReproduced { runs: 1 };
+        Search {
+            reproduction,
+            budget,
+            took,
+            is_interrupted,
+        }
     }
 
     const PASS: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::Pass);
@@ -546,6 +542,105 @@ mod tests {
         assert_eq!(undecided, [true, true, true, false, false]);
     }
 
+    /// A ledger from the file that this one would leave.
+    fn resumed(ledger: &Ledger, elapsed: Duration) -> Ledger {
+        let text = serde_json::to_string(&ledger.record(elapsed)).unwrap();
+        Ledger::new(serde_json::from_str(&text).unwrap(), 40 * SECOND)
+    }
+
+    #[test]
+    fn runs_under_way_are_repeated_first_with_their_time_and_counted_once() {
+        let mut before = ledger();
+        add(&mut before, PASS, 0, true);
+        assert_eq!(before.next_run(3 * SECOND), Some((2, 102)));
+        add(&mut before, VIOLATION, 0, true);
+        assert_eq!(before.next_run(5 * SECOND), Some((4, 104)));
+        // The second stop comes before run 4 has started again.
+        let mut between = resumed(&before, 10 * SECOND);
+        assert_eq!(between.next_run(10 * SECOND), Some((2, 102)));
+        let mut after = resumed(&between, 11 * SECOND);
+        assert_eq!(after.time_for_load(30 * SECOND), Some(25 * SECOND));
+        for run in [VIOLATION, PASS, PASS] {
+            assert!(!add(&mut after, run, 0, true).is_kept);
+        }
+        let hunt = after.record(20 * SECOND);
+        assert_eq!(
+            Vec::from_iter(hunt.runs.iter().map(|run| run.seed)),
+            [101, 102, 103, 104, 105]
+        );
+        assert_eq!(
+            (
+                hunt.counts.runs(),
+                hunt.counts.situations[0].count,
+                hunt.finds[0].runs
+            ),
+            (5, 10, 2)
+        );
+        let checkpoint = hunt.checkpoint.unwrap();
+        assert_eq!(
+            (checkpoint.open_runs, checkpoint.lost),
+            (vec![], nanos(8 * SECOND))
+        );
+    }
+
+    #[test]
+    fn only_a_search_that_was_cut_short_is_repeated() {
+        let mut before = ledger();
+        for (find, is_interrupted) in [false, true].into_iter().enumerate() {
+            add(&mut before, VIOLATION, find, true);
+            let budget = before.begin_shrinking(find, 100 * SECOND, false).unwrap();
+            before.end_shrinking(find, search(budget, 10 * SECOND, is_interrupted));
+        }
+        let mut after = resumed(&before, 30 * SECOND);
+        assert_eq!(after.next_left_to_shrink(), Some((1, "runs/2".to_owned())));
+        assert_eq!(after.next_left_to_shrink(), None);
+        assert_eq!(after.begin_shrinking(1, 100 * SECOND, true), Some(30 * SECOND));
+        assert!(
+            resumed(&after, 31 * SECOND).next_left_to_shrink().is_some(),
+            "killed during the search"
+        );
+    }
+
+    #[test]
+    fn a_resumed_hunt_refuses_another_version_of_its_store() {
+        let mut ledger = ledger();
+        ledger.name_store("etcd 3.4.23".to_owned()).unwrap();
+        ledger.hunt.counts.resumed = 1;
+        ledger.name_store("etcd".to_owned()).unwrap();
+        assert!(
+            ledger
+                .name_store("etcd 3.5.0".to_owned())
+                .unwrap_err()
+                .contains("began in etcd 3.4.23")
+        );
+    }
+
+    #[test]
+    fn record_and_page_do_not_grow_with_the_runs() {
+        let mut ledger = ledger();
+        let mut sizes_after = |rounds| {
+            for (run, round) in [PASS, VIOLATION, ALLOWED, INCONCLUSIVE]
+                .into_iter()
+                .cycle()
+                .zip(0..rounds)
+            {
+                add(&mut ledger, run, round % 3, true);
+            }
+            let hunt = ledger.record(SECOND);
+            [
+                serde_json::to_string(&hunt).unwrap().len(),
+                reports::render_hunt(&hunt).len(),
+                ledger.under_way.len(),
+            ]
+        };
+        let (early, late) = (sizes_after(250), sizes_after(750));
+        // Only numbers get longer.
+        assert!(
+            early.iter().zip(late).all(|(early, late)| late < early + 50),
+            "{early:?}, {late:?}"
+        );
+    }
+
     #[test]
     fn runs_and_shrinking_keep_to_the_time() {
         let mut ledger = ledger();
@@ -557,7 +652,7 @@ mod tests {
             "too short for its episodes"
         );
         assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(20 * SECOND));
-        ledger.end_shrinking(0, Reproduction::NotReproduced { runs: 1 }, 4 * SECOND);
+        ledger.end_shrinking(0, search(20 * SECOND, 16 * SECOND, false));
         assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(12 * SECOND));
         assert_eq!(ledger.begin_shrinking(0, 5 * SECOND, true), Some(5 * SECOND));
         assert_eq!(ledger.begin_shrinking(0, Duration::ZERO, true), None);

@@ -1,176 +1,53 @@
 //! `chaos hunt`: runs generated episodes for a given time, counts the situations that they reach, and shrinks what they find.
 //!
 //! Each job is a thread that takes the next seed, and runs it on a cluster of its own (`job`). All report to one `ledger`. The main thread
-//! keeps the time, shows the `progress`, and saves the record and its page now and then, so that a hunt that is killed leaves both.
+//! keeps the time, shows the `progress`, and saves the record and its page now and then.
+//!
+//! A hunt can be killed at any moment, and `start` from its record again. So the record only refers to what is complete on the disk, and
+//! has the runs that are under way.
 
+mod arguments;
 mod crash_points;
+mod directory;
 mod job;
 mod ledger;
 mod progress;
 mod reach;
+mod start;
 
 use std::error::Error;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use clap::Args;
 use edges::streams::print_coloured;
 use hosts::place::Inventory;
-use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, HuntEnd, Outcome, RunFolder};
-use reports::ColorMode;
+use record::format::plural;
+use record::{Hunt, HuntEnd, Outcome};
+use reports::internal::Results;
 use tokio::sync::watch;
 
+pub(super) use self::arguments::HuntArgs;
+use self::directory::Directory;
+pub(super) use self::directory::unhealed_runs;
 use self::ledger::Ledger;
 use self::progress::Progress;
-use super::evidence::EvidenceArgs;
-use super::outputs::new_folder_error;
 use super::place::load_place;
-use super::recorded_run::plain_arguments;
 use super::run::RunArgs;
 use super::selection::{Conditions, SelectedScenario};
-use super::store_args::StoreArgs;
 use super::usage_error;
-use crate::runner::{Engine, is_external};
-use crate::scenario::{Faults, Generator, Span};
-
-const EXAMPLES: &str = "\
-Examples:
-  chaos hunt --target etcd                      ten minutes in the installed etcd
-  chaos hunt --target my-store.yaml --for 1h    an hour in the store that this file describes
-  chaos hunt --engine sim --for 1m              the reference store in the simulator, on all processors";
+use crate::runner::is_external;
+use crate::scenario::{Faults, Generator};
 
 /// The built-in scenario that asks for the newest generator.
 const SCENARIO: &str = "episodes";
-/// Shorter hunts could not finish a run.
-const TIME_MIN: Duration = Duration::from_secs(1);
-const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 /// A run may wait for a store that does not recover. It is interrupted a tenth of the time after the end, or at least this much.
 const GRACE_MIN: Duration = Duration::from_secs(15);
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 /// As much as a main thread has. Without optimisation, a run within a search overflows the default of 2 MiB.
 const JOB_STACK_BYTES: usize = 8 << 20;
-
-#[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
-pub(super) struct HuntArgs {
-    #[command(flatten, next_help_heading = "Runs")]
-    store: StoreArgs,
-
-    /// How long to hunt, including the time for shrinking.
-    #[arg(
-        long = "for",
-        value_name = "TIME",
-        default_value = "10m",
-        help_heading = "Runs"
-    )]
-    time: Span,
-
-    /// Real processes, or the simulator of the reference store.
-    #[arg(long, value_enum, default_value_t, help_heading = "Runs")]
-    engine: Engine,
-
-    /// Seed of the first run; each further run has the next one [default: a random one].
-    #[arg(long, value_name = "N", help_heading = "Runs")]
-    seed: Option<u64>,
-
-    /// Number of clusters at a time [default: 1; with `--engine sim`, one per processor].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024), help_heading = "Runs")]
-    jobs: Option<u32>,
-
-    /// The file system of the power cuts that are aimed at operations on files.
-    #[arg(
-        long,
-        value_name = "MODEL",
-        value_enum,
-        default_value_t,
-        help_heading = "Runs"
-    )]
-    crash_model: tracer::Model,
-
-    /// Demand every check: an anomaly is a violation even if the manual of the store allows it.
-    #[arg(long, help_heading = "Finds")]
-    strict: bool,
-
-    #[command(flatten, next_help_heading = "Finds")]
-    evidence: EvidenceArgs,
-
-    /// Stop after the first violation, once it is shrunk.
-    #[arg(long, help_heading = "Finds")]
-    fail_fast: bool,
-
-    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for; none in an external cluster].
-    #[arg(long, value_name = "TIME", help_heading = "Finds")]
-    shrink_for: Option<Span>,
-
-    /// Run the nodes on other machines or in containers, as this file says; see `chaos run --help`.
-    #[arg(long, value_name = "FILE", help_heading = "Nodes")]
-    on: Option<PathBuf>,
-
-    /// Extra argument for every node process; may be repeated.
-    #[arg(
-        long = "node-arg",
-        value_name = "ARG",
-        allow_hyphen_values = true,
-        help_heading = "Nodes"
-    )]
-    node_arguments: Vec<String>,
-
-    /// Directory of the hunt [default: target/runs/hunt-STORE-TIME].
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
-    out: Option<PathBuf>,
-
-    /// Print the record, hunt.json, instead of the summary.
-    #[arg(long, help_heading = "Output")]
-    json: bool,
-
-    /// Use colours; auto: on a terminal, unless NO_COLOR is set.
-    #[arg(
-        long,
-        value_name = "WHEN",
-        default_value = "auto",
-        hide_short_help = true,
-        help_heading = "Output"
-    )]
-    color: ColorMode,
-}
-
-impl HuntArgs {
-    /// The options of each run.
-    fn of_runs(&self) -> RunArgs {
-        RunArgs {
-            store: self.store.clone(),
-            engine: self.engine,
-            strict: self.strict,
-            evidence: self.evidence,
-            on: self.on.clone(),
-            node_arguments: self.node_arguments.clone(),
-            ..plain_arguments()
-        }
-    }
-
-    /// An error message for options that only a hunt has.
-    fn error(&self) -> Option<String> {
-        if !(TIME_MIN..=TIME_MAX).contains(&self.time.0) {
-            return Some(format!("error: --for {} is not between 1s and 720h", self.time));
-        }
-        if self.on.is_some() && self.jobs > Some(1) {
-            return Some(
-                "error: --jobs is not possible with --on, because hosts take one run at a time".to_owned(),
-            );
-        }
-        self.out.as_deref().and_then(new_folder_error)
-    }
-
-    fn jobs(&self) -> u32 {
-        self.jobs.unwrap_or_else(|| match self.engine {
-            Engine::Process => 1,
-            Engine::Sim => super::parallel::processors(),
-        })
-    }
-}
 
 /// What the jobs of a hunt share.
 struct Hunter<'a> {
@@ -178,77 +55,116 @@ struct Hunter<'a> {
     of_runs: RunArgs,
     place: Option<Inventory>,
     selected: SelectedScenario,
-    folder: RunFolder,
+    folder: Directory,
     started: Instant,
+    /// The time that the hunt had taken before it was resumed.
+    before: Duration,
+    /// The time after which no run starts.
+    time: Duration,
     /// Turns true when the user interrupts the hunt.
     interrupt: watch::Receiver<bool>,
     /// Ends the runs that are under way.
     stop: watch::Sender<bool>,
     ledger: Mutex<Ledger>,
+    /// Held while the record is written, so that an older one never replaces a newer one.
+    saving: Mutex<()>,
     progress: Progress,
 }
 
-pub(super) fn main(arguments: &HuntArgs) -> ExitCode {
+/// What the options ask for.
+struct Admitted {
+    of_runs: RunArgs,
+    place: Option<Inventory>,
+    selected: SelectedScenario,
+    folder: Option<PathBuf>,
+}
+
+pub(super) fn main(mut arguments: HuntArgs) -> ExitCode {
     super::start_logging();
-    let of_runs = arguments.of_runs();
-    let admitted = || {
-        arguments.error().map_or(Ok(()), Err)?;
-        let (place, store) = (load_place(&of_runs)?, of_runs.store.store()?);
-        let mut selected =
-            Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
-        selected.scenario.faults = Faults::Episodes(Generator::new(Generator::newest_version().into()));
-        Ok::<_, String>((place, selected))
+    let mut admitted = match admit(&mut arguments) {
+        Ok(admitted) => admitted,
+        Err(error) => return usage_error(error),
     };
-    match admitted() {
-        Ok((place, selected)) => super::exit_code(hunt(arguments, of_runs, place, selected)),
+    let store = start::name_of(&admitted.selected.scenario.cluster.target.value);
+    let folder = match Directory::lock(admitted.folder.clone(), &store) {
+        Ok(Some(folder)) => folder,
+        Ok(None) => {
+            let folder = admitted.folder.unwrap_or_default();
+            return usage_error(format!(
+                "error: the hunt in {} is still running; stop it first",
+                folder.display()
+            ));
+        }
+        Err(error) => return super::exit_code(Err(error)),
+    };
+    match first_record(&arguments, &mut admitted, &folder) {
+        Ok(record) => super::exit_code(hunt(&arguments, admitted, folder, record)),
         Err(error) => usage_error(error),
     }
 }
 
+/// Checks the options before anything is written. Returns an error message.
+fn admit(arguments: &mut HuntArgs) -> Result<Admitted, String> {
+    arguments.error().map_or(Ok(()), Err)?;
+    let folder = directory::named(arguments)?;
+    let of_runs = arguments.of_runs();
+    let (place, store) = (load_place(&of_runs)?, of_runs.store.store()?);
+    let selected = Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
+    arguments.results.open()?;
+    Ok(Admitted {
+        of_runs,
+        place,
+        selected,
+        folder,
+    })
+}
+
+/// The record to go on from, whose generator the scenario gets. Returns an error message.
+fn first_record(arguments: &HuntArgs, admitted: &mut Admitted, folder: &Directory) -> Result<Hunt, String> {
+    let earlier =
+        Hunt::read(folder.path()).map_err(|error| format!("error: {}", reports::with_causes(&error)))?;
+    let scenario = &mut admitted.selected.scenario;
+    let resume = |hunt| start::resumed(hunt, folder.path(), arguments, &scenario.cluster.target.value);
+    let resumed = earlier.map(resume).transpose()?;
+    let version = resumed
+        .as_ref()
+        .map_or_else(Generator::newest_version, |hunt| hunt.generator);
+    scenario.faults = Faults::Episodes(Generator::new(version.into()));
+    Ok(resumed.unwrap_or_else(|| start::new_record(arguments, &admitted.selected, admitted.place.as_ref())))
+}
+
 fn hunt(
     arguments: &HuntArgs,
-    of_runs: RunArgs,
-    place: Option<Inventory>,
-    selected: SelectedScenario,
+    admitted: Admitted,
+    folder: Directory,
+    record: Hunt,
 ) -> Result<Outcome, Box<dyn Error>> {
     let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
     let interrupt =
         runtime.block_on(async { super::watch_for_interrupt_with("healing faults and writing the page") })?;
-    let record = new_record(arguments, &selected, place.as_ref());
-    let folder = match &arguments.out {
-        Some(out) => out.clone(),
-        None => {
-            let name = format!("hunt-{}", record.store);
-            record::default_run_path(Path::new(DEFAULT_RUNS_ROOT), &name, record::unix_time_ms())?
-        }
-    };
-    let time = arguments.time;
-    super::print_stderr(&format!(
-        "hunting in {} for {time} with `episodes: {}`: {} (seed {})",
-        reports::printable(&record.store),
-        record.generator,
-        folder.display(),
-        record.seed
-    ));
-    let usual = if is_external(place.as_ref()) {
-        Duration::ZERO
-    } else {
-        time.0 / 3
-    };
-    let shrinking = arguments.shrink_for.map_or(usual, |time| time.0);
+    super::print_stderr(&first_line(arguments, &record, &folder));
+    runtime.block_on(folder.clean(&record))?;
+    let before = Duration::from_nanos(record.duration);
+    let lost = record.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.lost);
+    let time = arguments.time.0 + Duration::from_nanos(lost);
+    let shrinking = arguments.time_for_shrinking(is_external(admitted.place.as_ref()));
     let hunter = Hunter {
         arguments,
-        of_runs,
-        place,
-        selected,
-        folder: RunFolder::create(folder)?,
+        of_runs: admitted.of_runs,
+        place: admitted.place,
+        selected: admitted.selected,
+        folder,
         started: Instant::now(),
+        before,
+        time,
         interrupt,
         stop: watch::channel(false).0,
         ledger: Mutex::new(Ledger::new(record, shrinking)),
-        progress: Progress::new(time.0),
+        saving: Mutex::new(()),
+        progress: Progress::new(time, before),
     };
     hunter.save()?;
+    hunter.mark_latest();
     thread::scope(|scope| {
         let jobs: Vec<_> = (0..arguments.jobs())
             .map(|_| thread::Builder::new().stack_size(JOB_STACK_BYTES))
@@ -266,39 +182,35 @@ fn hunt(
     } else {
         HuntEnd::Time
     });
-    let saved = hunter.save();
-    let record = hunter.ledger().record(hunter.started.elapsed());
-    print_coloured(if arguments.json {
-        format!("{}\n", serde_json::to_string(&record)?)
-    } else {
-        reports::hunt_summary(&record, hunter.folder.path(), arguments.color)
-    });
-    // Trouble with the output does not hide a find.
-    Ok(match saved {
-        Ok(()) => record.outcome,
-        Err(error) => {
-            super::print_stderr(&format!("error: {}", reports::with_causes(&*error)));
-            record.outcome.max(Outcome::Error)
-        }
-    })
+    hunter.report()
 }
 
-fn new_record(arguments: &HuntArgs, selected: &SelectedScenario, place: Option<&Inventory>) -> Hunt {
-    let store = &selected.scenario.cluster.target.value;
-    Hunt {
-        started_at: record::rfc3339(record::unix_time_ms()),
-        command: super::planted::with_variable(reports::command_line()),
-        store: store
-            .file()
-            .map_or_else(|| store.to_string(), |file| file.name.to_string()),
-        engine: arguments.engine.to_string(),
-        evidence: selected.scenario.demands.evidence().to_string(),
-        generator: Generator::newest_version(),
-        seed: arguments.seed.unwrap_or_else(record::drawn_seed),
-        planned: arguments.time.0.as_nanos() as u64,
-        situations: reach::situations(selected, place),
-        ..Hunt::default()
+fn first_line(arguments: &HuntArgs, record: &Hunt, folder: &Directory) -> String {
+    let shard = record.shard.map(|shard| format!(", as shard {shard}"));
+    let (store, folder) = (reports::printable(&record.store), folder.path().display());
+    if record.end.is_final() {
+        return format!(
+            "the hunt in {folder} began at {}, and has ended; this is its result",
+            reports::printable(&record.started_at)
+        );
     }
+    let (verb, after) = match record.checkpoint {
+        None => ("hunting", String::new()),
+        Some(_) => {
+            let (time, runs) = (
+                reports::duration(record.duration),
+                plural(record.counts.runs(), "run"),
+            );
+            ("resuming the hunt", format!(", after {time} and {runs}"))
+        }
+    };
+    format!(
+        "{verb} in {store} for {} with `episodes: {}`{}{after}: {folder} (seed {})",
+        arguments.time,
+        record.generator,
+        shard.unwrap_or_default(),
+        record.seed
+    )
 }
 
 impl Hunter<'_> {
@@ -317,18 +229,26 @@ impl Hunter<'_> {
         self.arguments.fail_fast || is_external(self.place.as_ref())
     }
 
+    /// The time that the hunt has taken, without that for which it was stopped.
+    fn elapsed(&self) -> Duration {
+        self.before + self.started.elapsed()
+    }
+
     fn time_left(&self) -> Duration {
-        self.arguments.time.0.saturating_sub(self.started.elapsed())
+        self.time.saturating_sub(self.elapsed())
+    }
+
+    /// Whether the runs that are under way have had all the time that they get.
+    fn is_overdue(&self) -> bool {
+        self.elapsed() > self.time + (self.arguments.time.0 / 10).max(GRACE_MIN)
     }
 
     /// Ends runs that are overdue or interrupted, shows the progress, and saves the record, until the jobs are done.
     async fn supervise(&self, are_jobs_done: impl Fn() -> bool) {
-        let time = self.arguments.time.0;
-        let limit = time + (time / 10).max(GRACE_MIN);
         let mut saved = Instant::now();
         while !are_jobs_done() {
             tokio::time::sleep(Duration::from_millis(50)).await;
-            if *self.interrupt.borrow() || self.started.elapsed() > limit {
+            if *self.interrupt.borrow() || self.is_overdue() {
                 self.stop.send_replace(true);
             }
             let status = self.ledger().status();
@@ -342,11 +262,45 @@ impl Hunter<'_> {
         }
     }
 
+    /// Writes the record, the page and the test results as they are now.
     fn save(&self) -> Result<(), Box<dyn Error>> {
-        let record = self.ledger().record(self.started.elapsed());
-        record.write(self.folder.path())?;
-        self.folder
-            .write_file(HUNT_PAGE, reports::render_hunt(&record).as_bytes())?;
-        Ok(())
+        let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
+        let record = self.ledger().record(self.elapsed());
+        self.folder.write(&record)?;
+        self.arguments
+            .results
+            .update_junit(Results::Hunt(&record, self.folder.path()))
+    }
+
+    /// Shards often share a directory, in which none of them is the latest, and where an archive would turn the link into a copy.
+    fn mark_latest(&self) {
+        let folder = self.folder.path();
+        match self.arguments.shard {
+            Some(_) => reports::cli::mark_latest_in_default_root(folder),
+            None => reports::cli::mark_latest(folder, folder),
+        }
+    }
+
+    /// Writes and prints the result. Trouble with the output does not hide a find.
+    fn report(&self) -> Result<Outcome, Box<dyn Error>> {
+        let (arguments, record) = (self.arguments, self.ledger().record(self.elapsed()));
+        let results = Results::Hunt(&record, self.folder.path());
+        let written = [
+            self.folder.write(&record),
+            arguments.results.update_junit(results),
+            arguments.results.finish_junit(results),
+            arguments.results.append_summary(results).map_err(Into::into),
+        ];
+        print_coloured(if arguments.json {
+            format!("{}\n", serde_json::to_string(&record)?)
+        } else {
+            reports::hunt_summary(&record, self.folder.path(), arguments.color)
+        });
+        let mut outcome = record.outcome;
+        for error in written.into_iter().filter_map(Result::err) {
+            super::print_stderr(&format!("error: {}", reports::with_causes(&*error)));
+            outcome = outcome.max(Outcome::Error);
+        }
+        Ok(outcome)
     }
 }

@@ -14,15 +14,18 @@ pub(super) struct Progress {
     bar: ProgressBar,
     started: Instant,
     time: Duration,
+    /// The time that the hunt had taken before it was resumed.
+    before: Duration,
     last_line: Mutex<Instant>,
 }
 
 impl Progress {
-    pub(super) fn new(time: Duration) -> Progress {
+    pub(super) fn new(time: Duration, before: Duration) -> Progress {
         Progress {
             bar: progress_bar(time.as_millis() as u64),
             started: Instant::now(),
             time,
+            before,
             last_line: Mutex::new(Instant::now()),
         }
     }
@@ -30,11 +33,11 @@ impl Progress {
     /// Prints a line above the bar. The line may quote a store, so it is made printable.
     pub(super) fn tell(&self, line: &str) {
         *self.last_line.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-        print_timed(&self.bar, self.started.elapsed(), &reports::printable(line));
+        print_timed(&self.bar, self.elapsed(), &reports::printable(line));
     }
 
     pub(super) fn show(&self, status: &str) {
-        let left = self.time.saturating_sub(self.started.elapsed()).as_secs();
+        let left = self.time.saturating_sub(self.elapsed()).as_secs();
         let status = format!("{}:{:02} left; {status}", left / 60, left % 60);
         let silence = self
             .last_line
@@ -44,8 +47,12 @@ impl Progress {
         if self.bar.is_hidden() && silence > SILENCE_MAX {
             self.tell(&status);
         }
-        self.bar.set_position(self.started.elapsed().as_millis() as u64);
+        self.bar.set_position(self.elapsed().as_millis() as u64);
         self.bar.set_message(status);
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.before + self.started.elapsed()
     }
 
     pub(super) fn finish(&self) {

@@ -137,7 +137,7 @@ pub(super) fn kill_run(mut run: Child) {
     run.wait().unwrap();
 }
 
-/// The directory with `chaos`. The tests of the whole workspace also build `loadgen` and `server` there.
+/// The directory with `chaos`. The tests of the whole workspace also build `loadgen`, `reports` and `server` there.
 fn programs() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_chaos")).parent().unwrap()
 }

@@ -1,6 +1,6 @@
 # The first process of a Kubernetes cluster with one node, in network, mount, process, host name and IPC namespaces of its own. There is no
 # route out. Everything ends with this process, and this process with its standard input. `$1` is a folder for its files, where
-# `admin.conf` is the login of its owner, and `$2` the folder with `chaos`, `loadgen` and `server`.
+# `admin.conf` is the login of its owner, and `$2` the folder with `chaos`, `loadgen`, `reports` and `server`.
 #
 # Needs in PATH: kube-apiserver, kube-controller-manager, kube-scheduler, kubelet, kubectl and coredns (conda-forge: kubernetes-server,
 # kubernetes-client, coredns); containerd, crun, etcd, busybox, nft and openssl (Debian: containerd, crun, etcd-server, busybox-static,

@@ -208,6 +208,41 @@ fn a_running_etcd_passes_and_serves_after_a_killed_run() {
     cluster.wait_until_silent(ready);
 }
 
+#[test]
+#[ignore = "needs root and the programs of Kubernetes, which kubernetes/cluster.sh lists"]
+fn the_shards_of_a_hunt_go_on_in_new_pods_and_their_results_outlive_the_job() {
+    const KUBECTL: &str = "kubectl --namespace chaos-test";
+    let cluster = with_namespace();
+    // Two cores have to be enough for both shards.
+    cluster.run(
+        "chaos manifests --namespace chaos-test --hunt 2 --image localhost/hunt:lab -- --for 90s > hunt.yaml\n\
+         sed 's/cpu: \"2\"/cpu: 100m/' hunt.yaml | kubectl apply -f -",
+    );
+    let has_saved = |index: u32| {
+        format!("grep -Eq '\"duration\": [0-9]{{11}}' /run/volumes/*/shard-{index}/hunt.json")
+    };
+    cluster.wait_until_silent(&format!("{}\n{}", has_saved(0), has_saved(1)));
+    // One pod gets SIGTERM, and the process of the other SIGKILL.
+    cluster.run(&format!(
+        "{KUBECTL} delete pods --selector batch.kubernetes.io/job-completion-index=0 --wait=false\n\
+         kill -9 $(pgrep --full '^chaos hunt --shard=1/2')"
+    ));
+    cluster.wait_until_silent(&format!(
+        "{KUBECTL} get job whitewater-hunt --output 'jsonpath={{.status.conditions[*].type}}' | grep -Eq 'Complete|Failed'"
+    ));
+    cluster.run(&format!("{KUBECTL} logs --prefix --tail 30 --selector app.kubernetes.io/name=whitewater-hunt\n{KUBECTL} get jobs,pods"));
+    cluster.run(&format!("{KUBECTL} delete job whitewater-hunt"));
+    cluster.wait_until_silent(LEFT);
+
+    // The commands in the head of the manifests.
+    let fetch = "sed -n 's/^#     //p' hunt.yaml | sed -e 's|--hunt-results|& --image localhost/tar:lab|' -e 's/ wait /&--timeout 5m /' | sh -e";
+    let printed = cluster.exits_with(&NO_VIOLATION, "admin", fetch);
+    assert!(printed.contains("2 of 2 counted"), "{printed}");
+    let merged: Value = serde_json::from_str(&cluster.run("reports show latest --json")).unwrap();
+    assert_eq!((&merged["end"], &merged["resumed"]), (&"time".into(), &2.into()));
+    assert!(merged["outcomes"]["pass"].as_u64() > Some(0), "{merged}");
+}
+
 /// Kills a run on running pods during a partition. Another run has to pass afterwards.
 fn kill_and_pass(cluster: &Cluster, target: &str) {
     cluster.write("partition.yaml", PARTITION);

@@ -66,6 +66,11 @@ add_libraries "$programs/chaos" "$programs/loadgen"
 import tools
 add whitewater-server "$programs/server"
 import store
+add chaos "$programs/chaos"
+import hunt
+add_tools
+ln -s busybox /run/image/root/usr/bin/tar
+import tar
 
 cat >kubelet.yaml <<CONF
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -96,7 +101,7 @@ kind: PersistentVolume
 metadata: { name: volume-$number }
 spec:
   capacity: { storage: 10Gi }
-  accessModes: [ReadWriteOnce]
+  accessModes: [ReadWriteOnce, ReadWriteMany]
   local: { path: /run/volumes/$number }
   nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ key: kubernetes.io/hostname, operator: Exists }] }] } }
 CONF

@@ -1,17 +1,20 @@
 //! `chaos manifests`.
 
+mod hunt;
+
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use hosts::place::{parse_image, parse_label};
 
-use super::print_stdout;
+use self::hunt::{HuntJobArgs, RESULTS_IMAGE};
+use super::{print_stdout, usage_error};
 
-const NAMESPACE: &str = include_str!("manifests/namespace.yaml");
-const SERVICE_ACCOUNT: &str = include_str!("manifests/service-account.yaml");
-const ROLE: &str = include_str!("manifests/role.yaml");
-const STORE: &str = include_str!("manifests/store.yaml");
-const STORE_NODE: &str = include_str!("manifests/store-node.yaml");
+const NAMESPACE: &str = include_str!("namespace.yaml");
+const SERVICE_ACCOUNT: &str = include_str!("service-account.yaml");
+const ROLE: &str = include_str!("role.yaml");
+const STORE: &str = include_str!("store.yaml");
+const STORE_NODE: &str = include_str!("store-node.yaml");
 
 /// The nodes of the store.
 const STORE_NODES: u32 = 3;
@@ -19,26 +22,30 @@ const STORE_NODES: u32 = 3;
 const STORE_IMAGE: &str = concat!("localhost/whitewater:", env!("CARGO_PKG_VERSION"));
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("workload"), group = ArgGroup::new("of_hunt"))]
 pub(super) struct ManifestArgs {
-    /// Namespace for the tests, or for the store.
+    /// Namespace for the tests, the store or the hunt.
     #[arg(long, value_name = "NAME", value_parser = parse_label)]
     namespace: String,
 
     /// Create this service account in the namespace, with the rights that `chaos run --on` needs there.
-    #[arg(long, value_name = "NAME", value_parser = parse_label, conflicts_with_all = ["user", "store"])]
+    #[arg(long, value_name = "NAME", value_parser = parse_label, conflicts_with_all = ["user", "workload"])]
     service_account: Option<String>,
 
     /// Give this user the rights that `chaos run --on` needs in the namespace.
-    #[arg(long, value_name = "NAME", value_parser = parse_user, conflicts_with = "store")]
+    #[arg(long, value_name = "NAME", value_parser = parse_user, conflicts_with = "workload")]
     user: Option<String>,
 
     /// Print a cluster of the reference store instead, with instructions. It does not create the namespace.
-    #[arg(long)]
+    #[arg(long, group = "workload")]
     store: bool,
 
-    /// Image of the store.
-    #[arg(long, value_parser = parse_image, default_value = STORE_IMAGE, requires = "store")]
-    image: String,
+    /// Image of the store or the hunt [default: localhost/whitewater:VERSION; busybox for --hunt-results].
+    #[arg(long, value_parser = parse_image, requires = "workload")]
+    image: Option<String>,
+
+    #[command(flatten)]
+    hunt: HuntJobArgs,
 }
 
 /// Names of users can contain nearly everything.
@@ -52,13 +59,23 @@ fn parse_user(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn main(arguments: &ManifestArgs) -> ExitCode {
-    let text = if arguments.store {
-        store(&arguments.namespace, &arguments.image)
-    } else {
-        namespace(arguments)
-    };
-    print_stdout(text);
+    match manifests(arguments) {
+        Ok(text) => print_stdout(text),
+        Err(error) => return usage_error(error),
+    }
     ExitCode::SUCCESS
+}
+
+/// What the options ask for, or an error message.
+fn manifests(arguments: &ManifestArgs) -> Result<String, String> {
+    let (within, hunt) = (&arguments.namespace, &arguments.hunt);
+    let image = |default| arguments.image.as_deref().unwrap_or(default);
+    Ok(match hunt.shards {
+        Some(shards) => hunt.job(shards, within, image(STORE_IMAGE))?,
+        None if hunt.results => hunt.results_pod(within, image(RESULTS_IMAGE)),
+        None if arguments.store => store(within, image(STORE_IMAGE)),
+        None => namespace(arguments),
+    })
 }
 
 /// A namespace for tests, with the rights of whoever is to run them.
@@ -214,8 +231,70 @@ mod tests {
             &["--namespace", "a", "--image", "b"],
             &["--namespace", "a", "--store", "--user", "b"],
             &["--store"],
+            &["--namespace", "a", "--store", "--hunt", "2"],
+            &["--namespace", "a", "--hunt", "0"],
+            &["--namespace", "a", "--hunt", "2", "--name", "b\"c"],
+            &["--namespace", "a", "--hunt", "2", "--storage-class", "b c"],
+            &["--namespace", "a", "--name", "b"],
+            &["--namespace", "a", "--", "--for", "1h"],
         ] {
             assert!(parse(wrong).is_err(), "{wrong:?}");
+        }
+    }
+
+    fn hunt(options: &[&str]) -> Result<String, String> {
+        manifests(
+            &parse(
+                &[
+                    &["--namespace", "a", "--hunt", "3", "--name", "007", "--"],
+                    options,
+                ]
+                .concat(),
+            )
+            .unwrap(),
+        )
+    }
+
+    #[test]
+    fn each_pod_of_a_hunt_resumes_its_own_shard_on_the_volume_that_hands_out_the_results() {
+        let hostile = "--node-arg=$(HOME) \"a\": {name} #";
+        let printed = objects(&hunt(&["--for", "8h", hostile]).unwrap());
+        assert_eq!(kinds(&printed), ["PersistentVolumeClaim", "Job"]);
+        let (claim, job) = (&printed[0]["metadata"]["name"], &printed[1]);
+        assert_eq!(
+            (&job["spec"]["completionMode"], &job["spec"]["completions"]),
+            (&json!("Indexed"), &json!(3))
+        );
+        let expected = json!([
+            "--shard=$(JOB_COMPLETION_INDEX)/3",
+            "--out=/results/shard-$(JOB_COMPLETION_INDEX)",
+            "--resume",
+            "--for",
+            "8h",
+            hostile.replace('$', "$$")
+        ]);
+        assert_eq!(container(job)["args"], expected);
+        let reader = parse(&["--namespace", "a", "--hunt-results", "--name", "007"]).unwrap();
+        let reader = objects(&manifests(&reader).unwrap()).remove(0);
+        for pod in [&job["spec"]["template"]["spec"], &reader["spec"]] {
+            assert_eq!(pod["volumes"][0]["persistentVolumeClaim"]["claimName"], *claim);
+            assert_eq!(pod["containers"][0]["volumeMounts"][0]["mountPath"], "/results");
+        }
+        assert!(hunt(&["--engine", "sim"]).unwrap().contains("--jobs=2"));
+    }
+
+    #[test]
+    fn options_that_would_fail_in_every_pod_are_refused() {
+        for (options, why) in [
+            (&["--fro", "1h"][..], "unexpected argument '--fro'"),
+            (&["--for", "0s"], "is not between"),
+            (&["--out", "elsewhere"], "the Job sets"),
+            (&["--shard", "1/2"], "the Job sets"),
+            (&["--junit", "a.xml"], "`reports merge`"),
+            (&["--node-arg=a\u{85}b"], "control character"),
+        ] {
+            let error = hunt(options).unwrap_err();
+            assert!(error.contains(why), "{error}");
         }
     }
 
@@ -237,7 +316,7 @@ mod tests {
     #[test]
     fn the_server_understands_the_flags_of_the_store() {
         let arguments = parse(&["--namespace", "demo", "--store"]).unwrap();
-        let objects = objects(&store(&arguments.namespace, &arguments.image));
+        let objects = objects(&manifests(&arguments).unwrap());
         let expected = ["Service", "PodDisruptionBudget"];
         assert_eq!(kinds(&objects[..2]), expected);
         let nodes = &objects[2..];

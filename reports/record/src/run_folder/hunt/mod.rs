@@ -2,13 +2,18 @@
 //!
 //! Paths are relative to the directory of the hunt.
 
+mod counts;
+mod shard;
+
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Component, Path};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
+pub use self::counts::{CrashPointCount, HuntCounts, SituationCount};
+pub use self::shard::{MergedShard, Shard, ShardState};
 use super::RecordError;
-use super::folder::write_document;
+use super::folder::{read_document, write_document};
 use crate::{Nanos, Outcome};
 
 /// File name in the directory of a hunt.
@@ -17,15 +22,31 @@ pub const HUNT_FILE: &str = "hunt.json";
 pub const HUNT_PAGE: &str = "hunt.html";
 
 /// A hunt, finished or still running.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename = "hunt")]
 pub struct Hunt {
     /// [`super::SCHEMA_VERSION`] of the writer.
     pub schema: u32,
     /// Wall-clock start, RFC 3339 in UTC.
     pub started_at: String,
+    /// When the hunt was last resumed, or when it was merged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continued_at: Option<String>,
+    /// The version of `chaos` that began the hunt. Earlier releases do not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tool_version: Option<String>,
     /// The command that was given.
     pub command: Vec<String>,
+    /// What decides the runs and their verdicts: flags, and digests of files. A flag that was not given is empty, and one without a value
+    /// is `true`. Earlier releases do not record them.
+    #[serde(default)]
+    pub options: BTreeMap<String, String>,
+    /// The part of a larger hunt that this one is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Shard>,
+    /// The shards that this record was merged from, and those that were missing or left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<MergedShard>,
     /// The store, with its version once a run has reported it.
     pub store: String,
     /// `process` or `sim`.
@@ -46,27 +67,40 @@ pub struct Hunt {
     pub outcome: Outcome,
     /// The reason. Its first line is the headline; each further line is another statement.
     pub reason: String,
-    /// The number of runs with each outcome, without those that shrank a find.
-    pub outcomes: BTreeMap<Outcome, u64>,
-    /// The number of episodes in the runs that `outcomes` counts.
-    pub episodes: u64,
-    /// The number of acknowledged operations in the runs that `outcomes` counts.
-    pub acknowledged: u64,
-    /// The shortest and the longest failover time T of a run.
-    pub failover_times: Option<(Nanos, Nanos)>,
+    /// Why the hunt could not go on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// What the runs add up to.
+    #[serde(flatten)]
+    pub counts: HuntCounts,
     /// The finds, the most severe first.
     pub finds: Vec<Find>,
-    /// All situations that the hunt knows.
-    pub situations: Vec<SituationCount>,
-    /// The operations on files that the store has made. Empty if its nodes were not traced.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub crash_points: Vec<CrashPointCount>,
     /// The first runs, and all whose directories were kept.
     pub runs: Vec<HuntRun>,
+    /// Where the hunt goes on if it is resumed. Absent if it was merged, and in earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkpoint: Option<Checkpoint>,
+}
+
+/// What a hunt needs to go on, apart from its results.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    /// The highest number of a run that has started.
+    pub started_runs: u64,
+    /// The numbers of the runs that have started, but are not counted. They are repeated.
+    pub open_runs: Vec<u64>,
+    /// The time that runs had taken when a stop cut them short. The hunt gets it again.
+    pub lost: Nanos,
+    /// The finds whose shrinking has not come to its end, by the directories of their runs.
+    pub to_shrink: Vec<String>,
+    /// The time that the shrinking of the other finds took.
+    pub shrinking: Nanos,
+    /// The time outside the load, and the failover time T, of the last run with a verdict about the store.
+    pub pace: Option<(Nanos, Nanos)>,
 }
 
 /// Why a hunt ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HuntEnd {
     /// The hunt is still running, or was killed.
@@ -82,7 +116,7 @@ pub enum HuntEnd {
 }
 
 /// The runs in which the same check failed after an episode of the same pattern.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Find {
     /// A violation of safety or of liveness; a pass for an anomaly that the manual of the store allows.
     pub outcome: Outcome,
@@ -102,15 +136,19 @@ pub struct Find {
     pub reproduction: Reproduction,
     /// For how long the first run waited in vain for the store, if `recovers_within` in the store file would shorten that wait.
     pub avoidable_wait: Option<Nanos>,
+    /// In a merged hunt, the indexes of the shards with this find.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<u32>,
 }
 
 /// The result of shrinking a find.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "kebab-case")]
 pub enum Reproduction {
     /// Shrinking was not tried, or none of its runs finished.
     NotTried {
         /// The reason.
+        #[serde(default)]
         why: NotShrunk,
     },
     /// The failure did not occur again.
@@ -123,9 +161,12 @@ pub enum Reproduction {
 }
 
 /// Why no run has tried to reproduce a find.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotShrunk {
+    /// An earlier release wrote the record, without the reason.
+    #[default]
+    Unrecorded,
     /// The find is an allowed anomaly.
     Allowed,
     /// The hunt was still at it when the record was written.
@@ -145,7 +186,7 @@ pub enum NotShrunk {
 }
 
 /// The smallest scenario that was found to reproduce a find.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shrunk {
     /// The scenario's file.
     pub scenario: String,
@@ -165,41 +206,14 @@ pub struct Shrunk {
     pub command: Vec<String>,
 }
 
-/// How often a situation arose in the runs that reached a verdict about the store.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct SituationCount {
-    /// The situation's name, such as `short_leadership`.
-    pub name: String,
-    /// What happened, as a sentence without a full stop.
-    pub about: String,
-    /// How often the situation arose.
-    pub count: u64,
-    /// The number of runs in which the situation arose.
-    pub runs: u64,
-    /// Why this hunt cannot reach the situation, if it cannot.
-    pub unreachable: Option<String>,
-}
-
-/// How often the power was cut at an operation on a kind of file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct CrashPointCount {
-    /// The operation, such as `rename`.
-    pub operation: String,
-    /// A pattern for the paths of the files, below the data directory.
-    pub files: String,
-    /// The number of episodes that have waited for the operation.
-    pub tries: u64,
-    /// The number of power cuts just before it.
-    pub before: u64,
-    /// The number of power cuts just after it.
-    pub after: u64,
-}
-
 /// One run of a hunt, on a cluster of its own.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct HuntRun {
     /// The number of the run, counted from 1 in the order of the starts.
     pub number: u64,
+    /// In a merged hunt, the index of the run's shard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<u32>,
     /// The run's seed.
     pub seed: u64,
     /// The size of the run's cluster.
@@ -228,7 +242,12 @@ impl Default for Hunt {
         Hunt {
             schema: super::SCHEMA_VERSION,
             started_at: String::new(),
+            continued_at: None,
+            tool_version: None,
             command: Vec::new(),
+            options: BTreeMap::new(),
+            shard: None,
+            shards: Vec::new(),
             store: String::new(),
             engine: String::new(),
             evidence: String::new(),
@@ -239,14 +258,11 @@ impl Default for Hunt {
             end: HuntEnd::Unfinished,
             outcome: Outcome::Interrupted,
             reason: String::new(),
-            outcomes: BTreeMap::new(),
-            episodes: 0,
-            acknowledged: 0,
-            failover_times: None,
+            error: None,
+            counts: HuntCounts::default(),
             finds: Vec::new(),
-            situations: Vec::new(),
-            crash_points: Vec::new(),
             runs: Vec::new(),
+            checkpoint: None,
         }
     }
 }
@@ -257,25 +273,72 @@ impl Hunt {
         write_document(&folder.join(HUNT_FILE), self)
     }
 
-    /// The number of all runs.
-    pub fn run_count(&self) -> u64 {
-        self.outcomes.values().sum()
+    /// Reads `hunt.json` in a directory, if there is one.
+    pub fn read(folder: &Path) -> Result<Option<Hunt>, RecordError> {
+        if !folder.is_dir() {
+            return Ok(None);
+        }
+        let path = folder.join(HUNT_FILE);
+        let hunt: Option<Hunt> = read_document(&path)?;
+        // These paths are copied and linked to, and the record may come from anybody.
+        match hunt.iter().flat_map(Hunt::paths).find(|path| !is_inside(path)) {
+            None => Ok(hunt),
+            Some(outside) => {
+                let message = format!("the path {outside:?} is not inside the directory of the hunt");
+                let source = serde::de::Error::custom(message);
+                Err(RecordError::Malformed { path, source })
+            }
+        }
     }
 
-    /// The situations that the hunt has reached.
-    pub fn reached(&self) -> impl Iterator<Item = &SituationCount> {
-        self.situations.iter().filter(|one| one.count > 0)
+    /// The files and directories that the record refers to.
+    pub fn paths(&self) -> impl Iterator<Item = &str> {
+        let shrunk = self.finds.iter().filter_map(Find::shrunk);
+        let shrunk = shrunk.flat_map(|shrunk| [Some(&shrunk.scenario), shrunk.example.as_ref()]);
+        let finds = self.finds.iter().map(|find| Some(&find.folder));
+        let runs = self.runs.iter().map(|run| run.folder.as_ref());
+        shrunk.chain(finds).chain(runs).flatten().map(String::as_str)
     }
 
-    /// The situations that the hunt could have reached, but has not.
-    pub fn missed(&self) -> impl Iterator<Item = &SituationCount> {
-        let situations = self.situations.iter();
-        situations.filter(|one| one.count == 0 && one.unreachable.is_none())
+    /// Whether the record was merged from those of shards.
+    pub fn is_merged(&self) -> bool {
+        !self.shards.is_empty()
     }
 
-    /// The situations that the hunt cannot reach, each with the reason.
-    pub fn unreachable(&self) -> impl Iterator<Item = (&SituationCount, &str)> {
-        let never = self.situations.iter().filter(|one| one.count == 0);
-        never.filter_map(|one| Some((one, one.unreachable.as_deref()?)))
+    /// Whether a run has reported another version of the store than `store`, which is a name that may be followed by a version.
+    pub fn has_other_version_than(&self, store: &str) -> bool {
+        self.store != store && self.store.contains(' ') && store.contains(' ')
+    }
+
+    /// The name of the store, without its version.
+    pub fn store_name(&self) -> &str {
+        self.store.split(' ').next().unwrap_or_default()
+    }
+}
+
+fn is_inside(path: &str) -> bool {
+    let mut parts = Path::new(path).components();
+    !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_)))
+}
+
+impl HuntEnd {
+    /// Whether the hunt has come to its end, so that it starts no run if it is resumed.
+    pub fn is_final(self) -> bool {
+        matches!(self, HuntEnd::Time | HuntEnd::FirstFind)
+    }
+}
+
+impl Find {
+    /// Whether both stand for the same runs.
+    pub fn is_same(&self, other: &Find) -> bool {
+        (self.outcome, &self.check, &self.pattern) == (other.outcome, &other.check, &other.pattern)
+    }
+
+    /// The scenario that reproduces the find, if there is one.
+    pub fn shrunk(&self) -> Option<&Shrunk> {
+        match &self.reproduction {
+            Reproduction::Shrunk(shrunk) => Some(shrunk),
+            _ => None,
+        }
     }
 }

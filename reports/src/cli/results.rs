@@ -2,26 +2,52 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use edges::output::Destination;
-use reports::record::Suite;
-use reports::suite::{SUMMARY_BYTES_MAX, markdown_within};
+use edges::say;
+use record::{Hunt, Suite};
 
-use super::outputs::open_output;
-use super::print_stderr;
+use crate::formats::hunt;
+use crate::suite::{self, NotWritten, SUMMARY_BYTES_MAX};
 
 /// GitHub shows the contents of the file in this variable on the page of the job.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
+/// What the files tell of.
+#[derive(Debug, Clone, Copy)]
+pub enum Results<'a> {
+    /// A suite, with the name and version of the store of some scenarios.
+    Suite(&'a Suite, &'a BTreeMap<String, String>),
+    /// A hunt, with its directory.
+    Hunt(&'a Hunt, &'a Path),
+}
+
+impl Results<'_> {
+    fn junit(self) -> Result<String, NotWritten> {
+        match self {
+            Results::Suite(suite, stores) => suite::junit_with_stores(suite, stores),
+            Results::Hunt(hunt, folder) => hunt::junit(hunt, folder),
+        }
+    }
+
+    fn markdown_within(self, bytes_max: usize) -> String {
+        match self {
+            Results::Suite(suite, _) => suite::markdown_within(suite, bytes_max),
+            Results::Hunt(hunt, folder) => hunt::markdown_within(hunt, folder, bytes_max),
+        }
+    }
+}
+
+/// The flags that ask for result files.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Output")]
-pub(super) struct ResultArgs {
+pub struct ResultArgs {
     /// Write the results to this file as JUnit XML; `-` is standard output.
     ///
-    /// GitLab, Jenkins and GitHub Actions read it. Each run is a test case: failed after a violation, an error if it
-    /// could not be completed, and skipped if inconclusive or after an allowed anomaly.
+    /// GitLab, Jenkins and GitHub Actions read it. Each run is a test case; in a hunt, each find and each situation. It is failed after
+    /// a violation, an error if it could not be completed, and skipped if inconclusive or after an allowed anomaly.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 
@@ -40,52 +66,43 @@ pub(super) struct ResultArgs {
 
 impl ResultArgs {
     /// Whether a flag requests a file.
-    pub(super) fn is_set(&self) -> bool {
+    pub fn is_set(&self) -> bool {
         self.junit.is_some() || self.summary.is_some()
     }
 
     /// Checks before the first run that the files are writable. Returns an error message.
-    pub(super) fn open(&mut self) -> Result<(), String> {
+    pub fn open(&mut self) -> Result<(), String> {
         self.opened_junit = self.junit.as_deref().map(open_output).transpose()?;
         self.opened_summary = self.summary.as_deref().map(open_output).transpose()?;
         Ok(())
     }
 
-    /// Replaces a regular file by the results so far, in case the suite is killed.
-    pub(super) fn update_junit(
-        &self,
-        suite: &Suite,
-        stores: &BTreeMap<String, String>,
-    ) -> Result<(), Box<dyn Error>> {
-        self.write_junit_if(Destination::is_file, suite, stores)
+    /// Replaces a regular file by the results so far, in case the command is killed.
+    pub fn update_junit(&self, results: Results<'_>) -> Result<(), Box<dyn Error>> {
+        self.write_junit_if(Destination::is_file, results)
     }
 
     /// Writes the final results if the destination is not a regular file: a pipe or a device takes only one document.
-    pub(super) fn finish_junit(
-        &self,
-        suite: &Suite,
-        stores: &BTreeMap<String, String>,
-    ) -> Result<(), Box<dyn Error>> {
-        self.write_junit_if(|destination| !destination.is_file(), suite, stores)
+    pub fn finish_junit(&self, results: Results<'_>) -> Result<(), Box<dyn Error>> {
+        self.write_junit_if(|destination| !destination.is_file(), results)
     }
 
     fn write_junit_if(
         &self,
         is_due: impl Fn(&Destination) -> bool,
-        suite: &Suite,
-        stores: &BTreeMap<String, String>,
+        results: Results<'_>,
     ) -> Result<(), Box<dyn Error>> {
         if let (Some(path), Some(destination)) = (&self.junit, &self.opened_junit)
             && is_due(destination)
         {
-            let written = destination.write(reports::suite::junit_with_stores(suite, stores)?.as_bytes());
+            let written = destination.write(results.junit()?.as_bytes());
             written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
         Ok(())
     }
 
     /// Appends the summary, after the last run.
-    pub(super) fn append_summary(&self, suite: &Suite) -> Result<(), String> {
+    pub fn append_summary(&self, results: Results<'_>) -> Result<(), String> {
         let step_summary = std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty());
         let step_summary = step_summary.map(PathBuf::from);
         let Some(path) = self.summary.as_ref().or(step_summary.as_ref()) else {
@@ -99,12 +116,17 @@ impl ResultArgs {
             .map_err(failed)?;
         let before = destination.existing_bytes().unwrap_or(0) as usize;
         let room = SUMMARY_BYTES_MAX.saturating_sub(before);
-        let text = markdown_within(suite, room);
+        let text = results.markdown_within(room);
         if text.len() > room && step_summary.as_ref() == Some(path) {
             // GitHub would also drop what earlier commands have written.
-            print_stderr("note: the summary of this step on GitHub is full, so these results are not in it");
+            say!("note: the summary of this step on GitHub is full, so these results are not in it");
             return Ok(());
         }
         destination.append(text.as_bytes()).map_err(failed)
     }
+}
+
+/// Checks a file, or opens a pipe or a device. Returns an error message.
+pub fn open_output(path: &Path) -> Result<Destination, String> {
+    Destination::open(path).map_err(|error| format!("error: cannot write {}: {error}", path.display()))
 }

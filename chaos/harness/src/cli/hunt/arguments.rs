@@ -1,0 +1,249 @@
+//! The options of `chaos hunt`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Parser};
+use edges::secrets::mask_argument;
+use record::Shard;
+use reports::ColorMode;
+use reports::internal::ResultArgs;
+
+use super::super::evidence::EvidenceArgs;
+use super::super::recorded_run::plain_arguments;
+use super::super::run::RunArgs;
+use super::super::store_args::StoreArgs;
+use super::super::{Cli, Command};
+use crate::runner::Engine;
+use crate::scenario::Span;
+
+const EXAMPLES: &str = "\
+Examples:
+  chaos hunt --target etcd                      ten minutes in the installed etcd
+  chaos hunt --target my-store.yaml --for 1h    an hour in the store that this file describes
+  chaos hunt --engine sim --for 1m              the reference store in the simulator, on all processors
+  chaos hunt --for 8h --shard 2/4 --out two     the second of four machines; `reports merge` joins them
+  chaos hunt --for 8h --out night --resume      go on where this hunt was stopped";
+
+/// Shorter hunts could not finish a run.
+const TIME_MIN: Duration = Duration::from_secs(1);
+const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The most clusters at a time.
+pub(super) const JOBS_MAX: u32 = 1024;
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(in crate::cli) struct HuntArgs {
+    #[command(flatten, next_help_heading = "Runs")]
+    pub(super) store: StoreArgs,
+
+    /// How long to hunt, including the time for shrinking.
+    #[arg(
+        long = "for",
+        value_name = "TIME",
+        default_value = "10m",
+        help_heading = "Runs"
+    )]
+    pub(super) time: Span,
+
+    /// Real processes, or the simulator of the reference store.
+    #[arg(long, value_enum, default_value_t, help_heading = "Runs")]
+    pub(super) engine: Engine,
+
+    /// Seed of the first run; each further run has the next one [default: a random one].
+    #[arg(long, value_name = "N", help_heading = "Runs")]
+    pub(super) seed: Option<u64>,
+
+    /// Number of clusters at a time [default: 1; with `--engine sim`, one per processor].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(JOBS_MAX)), help_heading = "Runs")]
+    pub(super) jobs: Option<u32>,
+
+    /// Be the I-th of N parts of a hunt, with seeds that no other part has.
+    ///
+    /// I is counted from 1, and 0 is another name for N, so the indexes 0 to N-1 work too. The parts need the same options, but no common
+    /// --seed. `reports merge` makes one hunt of their directories.
+    #[arg(long, value_name = "I/N", help_heading = "Runs")]
+    pub(super) shard: Option<Shard>,
+
+    /// Go on with the hunt in --out, or else with the latest one. Give the same options as before.
+    ///
+    /// If --out has no hunt yet, it begins there, so one command serves for the start and for every retry. A hunt that has ended only
+    /// gives its result again. --jobs and the options of the output may change.
+    #[arg(long, help_heading = "Runs")]
+    pub(super) resume: bool,
+
+    /// The file system of the power cuts that are aimed at operations on files.
+    #[arg(
+        long,
+        value_name = "MODEL",
+        value_enum,
+        default_value_t,
+        help_heading = "Runs"
+    )]
+    pub(super) crash_model: tracer::Model,
+
+    /// Demand every check: an anomaly is a violation even if the manual of the store allows it.
+    #[arg(long, help_heading = "Finds")]
+    strict: bool,
+
+    #[command(flatten, next_help_heading = "Finds")]
+    evidence: EvidenceArgs,
+
+    /// Stop after the first violation, once it is shrunk.
+    #[arg(long, help_heading = "Finds")]
+    pub(super) fail_fast: bool,
+
+    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for; none in an external cluster].
+    #[arg(long, value_name = "TIME", help_heading = "Finds")]
+    shrink_for: Option<Span>,
+
+    /// Run the nodes on other machines or in containers, as this file says; see `chaos run --help`.
+    #[arg(long, value_name = "FILE", help_heading = "Nodes")]
+    pub(super) on: Option<PathBuf>,
+
+    /// Extra argument for every node process; may be repeated.
+    #[arg(
+        long = "node-arg",
+        value_name = "ARG",
+        allow_hyphen_values = true,
+        help_heading = "Nodes"
+    )]
+    pub(super) node_arguments: Vec<String>,
+
+    /// Directory of the hunt [default: target/runs/hunt-STORE-TIME].
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    pub(super) out: Option<PathBuf>,
+
+    /// Print the record, hunt.json, instead of the summary.
+    #[arg(long, help_heading = "Output")]
+    pub(super) json: bool,
+
+    /// Use colours; auto: on a terminal, unless NO_COLOR is set.
+    #[arg(
+        long,
+        value_name = "WHEN",
+        default_value = "auto",
+        hide_short_help = true,
+        help_heading = "Output"
+    )]
+    pub(super) color: ColorMode,
+
+    #[command(flatten)]
+    pub(super) results: ResultArgs,
+}
+
+impl HuntArgs {
+    /// The options of a command line of `chaos hunt`. Returns an error message.
+    pub(in crate::cli) fn parse(command: &[String]) -> Result<HuntArgs, String> {
+        match Cli::try_parse_from(command).map(|cli| cli.command) {
+            Ok(Command::Hunt(arguments)) => arguments.error().map_or(Ok(arguments), Err),
+            Ok(_) => Err("error: this is not a command of `chaos hunt`".to_owned()),
+            Err(error) => Err(error.to_string().lines().next().unwrap_or_default().to_owned()),
+        }
+    }
+
+    /// Whether the hunt would use every processor that it sees.
+    pub(in crate::cli) fn takes_all_processors(&self) -> bool {
+        self.engine == Engine::Sim && self.jobs.is_none()
+    }
+
+    /// Whether the options name a file or directory for the hunt, or a place for its nodes.
+    pub(in crate::cli) fn names_place(&self) -> bool {
+        self.on.is_some() || self.results.is_set()
+    }
+
+    /// The flags that decide the runs and their verdicts, as the record has them. `store` is the name of the store.
+    pub(super) fn recorded(&self, store: &str) -> BTreeMap<String, String> {
+        // Without `..`, so that a new flag cannot be forgotten.
+        let HuntArgs {
+            store: StoreArgs { target: _, with },
+            time,
+            engine,
+            seed,
+            shard,
+            crash_model,
+            strict,
+            evidence,
+            fail_fast,
+            shrink_for,
+            on,
+            node_arguments,
+            jobs: _,
+            resume: _,
+            out: _,
+            json: _,
+            color: _,
+            results: _,
+        } = self;
+        let text = |value: Option<String>| value.unwrap_or_default();
+        let switch = |is_set: &bool| text(is_set.then(|| "true".to_owned()));
+        let words = |words: Vec<String>| {
+            reports::shell_command(&Vec::from_iter(words.iter().map(|word| mask_argument(word))))
+        };
+        // The last value of a setting counts, and their order does not.
+        let settings = BTreeMap::from_iter(with.iter().cloned()).into_iter();
+        let flags = [
+            ("--target", store.to_owned()),
+            (
+                "--with",
+                words(settings.map(|(name, value)| format!("{name}={value}")).collect()),
+            ),
+            ("--for", time.to_string()),
+            ("--engine", engine.to_string()),
+            ("--seed", text(seed.map(|seed| seed.to_string()))),
+            ("--shard", text(shard.map(|shard| shard.to_string()))),
+            ("--crash-model", crash_model.to_string()),
+            ("--strict", switch(strict)),
+            ("--evidence", evidence.level.unwrap_or_default().to_string()),
+            ("--fail-fast", switch(fail_fast)),
+            ("--shrink-for", text(shrink_for.map(|time| time.to_string()))),
+            ("--on", text(on.as_ref().map(|file| file.display().to_string()))),
+            ("--node-arg", words(node_arguments.clone())),
+        ];
+        flags.map(|(flag, value)| (flag.to_owned(), value)).into()
+    }
+
+    /// The time for shrinking all finds.
+    pub(super) fn time_for_shrinking(&self, is_external: bool) -> Duration {
+        let usual = if is_external {
+            Duration::ZERO
+        } else {
+            self.time.0 / 3
+        };
+        self.shrink_for.map_or(usual, |time| time.0)
+    }
+
+    /// The options of each run.
+    pub(super) fn of_runs(&self) -> RunArgs {
+        RunArgs {
+            store: self.store.clone(),
+            engine: self.engine,
+            strict: self.strict,
+            evidence: self.evidence,
+            on: self.on.clone(),
+            node_arguments: self.node_arguments.clone(),
+            ..plain_arguments()
+        }
+    }
+
+    /// An error message for options that only a hunt has.
+    pub(super) fn error(&self) -> Option<String> {
+        if !(TIME_MIN..=TIME_MAX).contains(&self.time.0) {
+            return Some(format!("error: --for {} is not between 1s and 720h", self.time));
+        }
+        if self.on.is_some() && self.jobs > Some(1) {
+            return Some(
+                "error: --jobs is not possible with --on, because hosts take one run at a time".to_owned(),
+            );
+        }
+        None
+    }
+
+    pub(super) fn jobs(&self) -> u32 {
+        self.jobs.unwrap_or_else(|| match self.engine {
+            Engine::Process => 1,
+            Engine::Sim => super::super::parallel::processors(),
+        })
+    }
+}
