@@ -93,9 +93,21 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let scratch = Scratch::new();
     let out = scratch.out();
     let hunt = |more: &[&str]| -> Command {
-        let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--shard", "1/2", "--fail-fast"]);
-        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"]).arg(&out).args(more);
-        hunt.env("WHITEWATER_MUTANT", "M37").current_dir(scratch.folder.path());
+        let mut hunt = chaos(&[
+            "hunt",
+            "--engine",
+            "sim",
+            "--seed",
+            "1",
+            "--shard",
+            "1/2",
+            "--fail-fast",
+        ]);
+        hunt.args(["--jobs", "1", "--shrink-for", "2s", "--out"])
+            .arg(&out)
+            .args(more);
+        hunt.env("WHITEWATER_MUTANT", "M37")
+            .current_dir(scratch.folder.path());
         hunt
     };
     let mut first = hunt(&["--resume"]).stderr(Stdio::null()).spawn().unwrap();
@@ -115,7 +127,10 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let mut again = hunt(&["--resume", "--junit", "junit.xml"]);
     printed(&again.env("GITHUB_STEP_SUMMARY", "job.md").output().unwrap(), 1);
     let resumed = record(&out);
-    assert_eq!((&resumed["runs"], &resumed["outcomes"]), (&killed["runs"], &killed["outcomes"]));
+    assert_eq!(
+        (&resumed["runs"], &resumed["outcomes"]),
+        (&killed["runs"], &killed["outcomes"])
+    );
     assert_eq!(resumed["checkpoint"]["to_shrink"], Value::Array(Vec::new()));
     let why = &resumed["finds"][0]["reproduction"]["why"];
     assert!(why != "pending" && why != "error", "{why}");
@@ -128,7 +143,8 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
 /// The seed, the outcome and the number of operations of each run.
 fn runs_of(hunt: &Value) -> Vec<[&Value; 3]> {
     let runs = hunt["runs"].as_array().unwrap().iter();
-    runs.map(|run| [&run["seed"], &run["outcome"], &run["acknowledged"]]).collect()
+    runs.map(|run| [&run["seed"], &run["outcome"], &run["acknowledged"]])
+        .collect()
 }
 
 #[test]
@@ -137,14 +153,21 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     let scratch = Scratch::new();
     let (stopped, whole) = (scratch.out(), scratch.folder.path().join("whole"));
     let hunt = |out: &Path| {
-        let mut hunt = chaos(&["hunt", "--engine", "sim", "--for", "25s", "--jobs", "2", "--seed", "1", "--resume"]);
+        let mut hunt = chaos(&[
+            "hunt", "--engine", "sim", "--for", "25s", "--jobs", "2", "--seed", "1", "--resume",
+        ]);
         hunt.args(["--shard", "0/3", "--out"]).arg(out);
         hunt
     };
     let mut saved = 0;
     for signal in [Signal::SIGKILL, Signal::SIGTERM] {
         let mut running = hunt(&stopped).stdout(Stdio::null()).spawn().unwrap();
-        let duration = || stopped.join("hunt.html").exists().then(|| record(&stopped)["duration"].as_u64().unwrap());
+        let duration = || {
+            stopped
+                .join("hunt.html")
+                .exists()
+                .then(|| record(&stopped)["duration"].as_u64().unwrap())
+        };
         // The record is saved every five seconds.
         while duration() < Some(saved + 4_000_000_000) {
             assert_eq!(running.try_wait().unwrap(), None);
@@ -159,10 +182,16 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
         assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
     }
     let (stopped, whole) = (record(&stopped), record(&whole));
-    assert_eq!((&stopped["end"], &stopped["resumed"]), (&"time".into(), &2.into()));
+    assert_eq!(
+        (&stopped["end"], &stopped["resumed"]),
+        (&"time".into(), &2.into())
+    );
     let (ours, theirs) = (runs_of(&stopped), runs_of(&whole));
     assert_eq!(*ours[0][0], 2_000_000_000_001_u64);
-    assert!(ours.iter().zip(&theirs).all(|(a, b)| a == b), "{ours:?}\n{theirs:?}");
+    assert!(
+        ours.iter().zip(&theirs).all(|(a, b)| a == b),
+        "{ours:?}\n{theirs:?}"
+    );
     let counted = stopped["outcomes"].as_object().unwrap().values();
     let counted: u64 = counted.map(|runs| runs.as_u64().unwrap()).sum();
     assert_eq!(stopped["checkpoint"]["started_runs"], counted);

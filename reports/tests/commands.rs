@@ -30,7 +30,14 @@ fn every_command_and_flag_copes() {
             "man pages",
         ],
         slow_examples: &[],
-        outputs: &["render --out", "export --output", "compare --out", "trace --out", "merge --junit", "merge --summary"],
+        outputs: &[
+            "render --out",
+            "export --output",
+            "compare --out",
+            "trace --out",
+            "merge --junit",
+            "merge --summary",
+        ],
         optional_directories: &["index --criterion"],
     }
     .check();

@@ -218,9 +218,8 @@ fn the_shards_of_a_hunt_go_on_in_new_pods_and_their_results_outlive_the_job() {
         "chaos manifests --namespace chaos-test --hunt 2 --image localhost/hunt:lab -- --for 90s > hunt.yaml\n\
          sed 's/cpu: \"2\"/cpu: 100m/' hunt.yaml | kubectl apply -f -",
     );
-    let has_saved = |index: u32| {
-        format!("grep -Eq '\"duration\": [0-9]{{11}}' /run/volumes/*/shard-{index}/hunt.json")
-    };
+    let has_saved =
+        |index: u32| format!("grep -Eq '\"duration\": [0-9]{{11}}' /run/volumes/*/shard-{index}/hunt.json");
     cluster.wait_until_silent(&format!("{}\n{}", has_saved(0), has_saved(1)));
     // One pod gets SIGTERM, and the process of the other SIGKILL.
     cluster.run(&format!(
