@@ -281,7 +281,8 @@ impl Hunt {
         let path = folder.join(HUNT_FILE);
         let hunt: Option<Hunt> = read_document(&path)?;
         // These paths are copied and linked to, and the record may come from anybody.
-        match hunt.iter().flat_map(Hunt::paths).find(|path| !is_inside(path)) {
+        let outside = hunt.iter().flat_map(Hunt::paths).find(|path| !is_inside(path));
+        match outside {
             None => Ok(hunt),
             Some(outside) => {
                 let message = format!("the path {outside:?} is not inside the directory of the hunt");
