@@ -67,6 +67,7 @@ fn a_hunt_of_an_earlier_release_is_taken_like_a_run() {
     changed(&here.join("target/runs/older"), "manifest.json", |run| {
         run["started_at"] = json!("2025-01-01T00:00:00Z")
     });
+    fs::create_dir(here.join("pages")).unwrap();
     let resume = format!("chaos hunt --target etcd --jobs 3 --out target/runs/{name} --resume");
     for (line, expected) in [
         ("show latest", "VIOLATION  1 of 9 reads"),

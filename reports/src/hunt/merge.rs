@@ -321,7 +321,7 @@ fn runs(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>)
     let (mut runs, mut examples) = (Vec::new(), BTreeMap::<Outcome, u64>::new());
     for part in counted {
         for (place, run) in part.hunt.runs.iter().enumerate() {
-            let mut is_kept = |folder: &&String| {
+            let is_kept = |folder: &&String| {
                 if is_decided(run.outcome) {
                     return folders.contains_key(&part.moved(folder));
                 }
@@ -329,7 +329,7 @@ fn runs(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>)
                 *seen += 1;
                 *seen <= UNDECIDED_KEPT_MAX
             };
-            let kept = run.folder.as_ref().filter(&mut is_kept);
+            let kept = run.folder.as_ref().filter(is_kept);
             if kept.is_some() || place < RUNS_LISTED_MAX / counted.len() {
                 runs.push(HuntRun {
                     shard: Some(part.shard.index()),

@@ -64,6 +64,15 @@ fn options(arguments: &HuntArgs, store: &Store) -> BTreeMap<String, String> {
         .map(|file| Sha256::digest(file.text.replace("\r\n", "\n")));
     let file = file.map(|digest| short(digest.iter().map(|byte| format!("{byte:02x}")).collect()));
     options.insert("store file".to_owned(), file.unwrap_or_default());
+    // The runs report the version of a user's store, which may depend on its settings. That of other hosts is not known here.
+    let has_version = store.file().is_some_and(|file| file.version.is_some());
+    if has_version && store.user_file().is_none() && arguments.on.is_none() {
+        options.extend(
+            store
+                .version()
+                .map(|version| ("store version".to_owned(), version)),
+        );
+    }
     // The reference store is a part of this program.
     if *store == Store::Raft {
         options.extend(record::own_sha256().map(|digest| ("chaos build".to_owned(), short(digest))));
@@ -107,7 +116,7 @@ pub(super) fn resumed(
             "this command has {changes}; use what the hunt began with, or name a new directory with --out"
         )));
     }
-    hunt.options = options;
+    hunt.options.extend(options);
     if hunt.checkpoint.is_none() {
         hunt.checkpoint = Some(checkpoint_of_earlier_release(&mut hunt));
     }

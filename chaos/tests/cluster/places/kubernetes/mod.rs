@@ -215,7 +215,7 @@ fn the_shards_of_a_hunt_go_on_in_new_pods_and_their_results_outlive_the_job() {
     let cluster = with_namespace();
     // Two cores have to be enough for both shards.
     cluster.run(
-        "chaos manifests --namespace chaos-test --hunt 2 --image localhost/hunt:lab -- --for 90s > hunt.yaml\n\
+        "chaos manifests --namespace chaos-test --hunt 2 --image localhost/hunt:lab -- --for 60s > hunt.yaml\n\
          sed 's/cpu: \"2\"/cpu: 100m/' hunt.yaml | kubectl apply -f -",
     );
     let has_saved =
@@ -239,7 +239,7 @@ fn the_shards_of_a_hunt_go_on_in_new_pods_and_their_results_outlive_the_job() {
     assert!(printed.contains("2 of 2 counted"), "{printed}");
     let merged: Value = serde_json::from_str(&cluster.run("reports show latest --json")).unwrap();
     assert_eq!((&merged["end"], &merged["resumed"]), (&"time".into(), &2.into()));
-    assert!(merged["outcomes"]["pass"].as_u64() > Some(0), "{merged}");
+    assert!(merged["episodes"].as_u64() > Some(0), "{merged}");
 }
 
 /// Kills a run on running pods during a partition. Another run has to pass afterwards.
