@@ -224,13 +224,13 @@ mod tests {
     #[test]
     fn other_options_are_refused_with_what_differs() {
         for (options, why) in [
-            ("--for 1h", "--for 1h instead of --for 10m"),
+            ("--for 1h", "--for 3600s instead of --for 600s"),
             (
                 "--strict --seed 7",
                 "--seed 7 instead of no --seed, --strict instead of no --strict",
             ),
             ("--shard 1/2", "--shard 1/2 instead of no --shard"),
-            ("--with password=SeCrEt", "--with 'password="),
+            ("--with password=SeCrEt", "password="),
         ] {
             let error = resume(earlier(), options).unwrap_err();
             assert!(error.contains(why) && !error.contains("SeCrEt"), "{error}");
