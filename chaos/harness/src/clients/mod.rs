@@ -8,6 +8,7 @@
 //! [`checker`](checker::check_observations) judges it. Their operations on single keys are part of the history.
 
 mod connected;
+pub(crate) mod roaming;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -7,13 +7,13 @@ use engine::clock::nanos;
 use loadgen::RunClock;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::SeedableRng;
 use record::{Function, Nanos};
 use stores::target::{Acquisition, LockClient, LockError, LockOptions};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::{LockOperation, LockOutcome};
+use crate::clients::roaming::{ClientKind, Roaming};
 use crate::scenario::{Locks, Scenario};
 use crate::testbed::Service;
 
@@ -55,23 +55,18 @@ impl LockClients {
             security: service.client_security(),
         };
         for number in 0..locks.clients.value {
-            let nodes = service.nodes.iter().map(|node| {
-                let client = service.target.locks(&node.endpoint, &options);
-                (
-                    node.id.clone(),
-                    client.expect("a store file with `locks` has a client for them"),
-                )
-            });
+            let connect = |endpoint: &str| {
+                let client = service.target.locks(endpoint, &options);
+                client.expect("a store file with `locks` has a client for them")
+            };
             let client = Client {
                 number,
-                nodes: nodes.collect(),
-                at: number as usize % service.nodes.len(),
+                nodes: Roaming::new(&service.nodes, number, connect),
                 options: options.clone(),
                 log: clients.log.clone(),
                 clock,
             };
-            let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            rng.set_stream(number.into());
+            let rng = ClientKind::Locks.rng(seed, number);
             clients.tasks.spawn(client.compete(locks.clone(), rng));
         }
         clients
@@ -90,9 +85,7 @@ impl LockClients {
 
 struct Client {
     number: u32,
-    nodes: Vec<(String, Box<dyn LockClient>)>,
-    /// The node for the next operation.
-    at: usize,
+    nodes: Roaming<Box<dyn LockClient>>,
     options: LockOptions,
     log: Log,
     clock: RunClock,
@@ -105,7 +98,7 @@ impl Client {
         for attempt in 1_u64.. {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
             if rng.random_bool(ROAMING) {
-                self.at = rng.random_range(0..self.nodes.len());
+                self.nodes.move_at_random(&mut rng);
             }
             let name = format!("whitewater-lock-{}", rng.random_range(0..locks.names.value));
             let owner = format!("c{}-{attempt}", self.number);
@@ -120,7 +113,7 @@ impl Client {
                 continue;
             }
             sleep(locks.hold.0).await;
-            for _ in 0..self.nodes.len() {
+            for _ in 0..self.nodes.node_count() {
                 if !matches!(
                     self.attempt(Function::Release, &name, &owner).await,
                     LockOutcome::Fail { .. }
@@ -138,7 +131,7 @@ impl Client {
         let result =
             result.unwrap_or_else(|_| Err(LockError::Unknown("no answer before the deadline".to_owned())));
         let outcome = result.unwrap_or_else(|error| {
-            self.at = (self.at + 1) % self.nodes.len();
+            self.nodes.move_to_next();
             match error {
                 LockError::Failed(error) => LockOutcome::Fail { error },
                 LockError::Unknown(error) => LockOutcome::Unknown { error },
@@ -156,7 +149,7 @@ impl Client {
             f,
             name: name.to_owned(),
             owner: owner.to_owned(),
-            node: self.nodes[self.at].0.clone(),
+            node: self.nodes.name().to_owned(),
             invoked: self.clock.now(),
             completed: Nanos::MAX,
             outcome: LockOutcome::Unknown {
@@ -167,7 +160,7 @@ impl Client {
     }
 
     async fn send(&self, f: Function, name: &str, owner: &str) -> Result<LockOutcome, LockError> {
-        let node = &self.nodes[self.at].1;
+        let node = self.nodes.connection();
         if f == Function::Release {
             return Ok(if node.release(name, owner).await? {
                 LockOutcome::Released

@@ -8,7 +8,6 @@ use engine::clock::nanos;
 use loadgen::RunClock;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::SeedableRng;
 use record::EventKind;
 use record::transaction::{Step, TransactionEvent};
 use stores::target::{TransactionClient, TransactionError, TransactionOptions};
@@ -17,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Transaction;
 use super::generator::Generator;
+use crate::clients::roaming::{ClientKind, Roaming};
 use crate::monitor::Monitor;
 use crate::scenario::{At, Scenario, Transactions};
 use crate::testbed::Service;
@@ -60,34 +60,27 @@ impl TransactionClients {
             timeout: scenario.workload.timeout.0,
             security: service.client_security(),
         };
-        let clients = u64::from(workload.clients.value);
+        let clients = workload.clients.value;
         let shared = Arc::new(Mutex::new(Shared {
             generator: Generator::new(workload, seed),
             transactions: Vec::new(),
-            processes: clients + 1,
+            processes: u64::from(clients) + 1,
         }));
-        let client = |process: u64| {
-            let nodes = service.nodes.iter().map(|node| {
-                let client = service.target.transactions(&node.endpoint, &options);
-                (
-                    node.id.clone(),
-                    client.expect("the store has been admitted with transactions"),
-                )
-            });
-            Client {
-                process,
-                nodes: nodes.collect(),
-                at: process as usize % service.nodes.len(),
-                errors_left: 0,
-                timeout: options.timeout,
-                steps_max: workload.steps.value as usize,
-                shared: Arc::clone(&shared),
-                clock,
-            }
+        let connect = |endpoint: &str| {
+            let client = service.target.transactions(endpoint, &options);
+            client.expect("the store has been admitted with transactions")
+        };
+        let client = |number: u32| Client {
+            process: number.into(),
+            nodes: Roaming::new(&service.nodes, number, connect),
+            errors_left: 0,
+            timeout: options.timeout,
+            steps_max: workload.steps.value as usize,
+            shared: Arc::clone(&shared),
+            clock,
         };
         for number in 0..clients {
-            let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            rng.set_stream(number + 1);
+            let rng = ClientKind::Transactions.rng(seed, number);
             tasks.spawn(client(number).run(workload.clone(), monitor.clone(), rng));
         }
         TransactionClients {
@@ -128,10 +121,8 @@ impl TransactionClients {
 
 struct Client {
     process: u64,
-    nodes: Vec<(String, Box<dyn TransactionClient>)>,
-    /// The node for the next transaction.
-    at: usize,
-    /// The errors that the client still takes from that node.
+    nodes: Roaming<Box<dyn TransactionClient>>,
+    /// The errors that the client still takes from the node in use.
     errors_left: u32,
     timeout: Duration,
     steps_max: usize,
@@ -146,16 +137,15 @@ impl Client {
             sleep(Duration::from_nanos(period - self.clock.now() % period)).await;
             match workload.at.value {
                 At::EachNode => {}
-                At::Node(number) => self.at = usize::from(number) - 1,
-                // A node that has joined has no endpoint.
+                At::Node(number) => self.nodes.move_to(usize::from(number) - 1),
                 At::Leader => {
-                    self.at = monitor
-                        .leader()
-                        .filter(|at| *at < self.nodes.len())
-                        .unwrap_or(self.at)
+                    if let Some(leader) = monitor.leader() {
+                        self.nodes.move_to(leader);
+                    }
                 }
                 At::Any if rng.random_bool(ROAMING) => {
-                    (self.at, self.errors_left) = (rng.random_range(0..self.nodes.len()), 0);
+                    self.nodes.move_at_random(&mut rng);
+                    self.errors_left = 0;
                 }
                 At::Any => {}
             }
@@ -168,13 +158,13 @@ impl Client {
 
     fn leave_failing_node(&mut self) {
         if self.errors_left == 0 {
-            self.at = (self.at + 1) % self.nodes.len();
+            self.nodes.move_to_next();
         }
     }
 
     /// Runs and records a transaction. Returns whether it has committed.
     async fn attempt(&mut self, steps: Vec<Step>, is_final: bool) -> bool {
-        let (process, clock, node) = (self.process, self.clock, self.nodes[self.at].0.clone());
+        let (process, clock, node) = (self.process, self.clock, self.nodes.name().to_owned());
         let event = |kind, steps| TransactionEvent {
             is_final,
             node: Some(node.clone()),
@@ -188,7 +178,7 @@ impl Client {
             });
             all.len() - 1
         };
-        let result = self.nodes[self.at].1.execute(&steps, self.timeout).await;
+        let result = self.nodes.connection_mut().execute(&steps, self.timeout).await;
         self.errors_left = match result {
             Ok(_) | Err(TransactionError::Conflict(_)) => ERRORS_MAX,
             Err(TransactionError::Failed(_)) => self.errors_left.saturating_sub(1),
