@@ -36,7 +36,8 @@ pub(super) fn judge(
     demand: Option<(Isolation, String)>,
 ) -> Result<Check, Box<Found>> {
     let (model, demand) = demand.unzip();
-    let judged = judge_history(history, model.unwrap_or(Isolation::StrictSerializable));
+    let asked = model.unwrap_or(Isolation::StrictSerializable);
+    let judged = judge_history(history, asked);
     if judged.check.status == CheckStatus::Pass && judged.counts.overlapping < OVERLAPS_MIN {
         let detail = format!(
             "too little contention: {} overlapped on a key, and {OVERLAPS_MIN} are needed; use more `clients` or fewer `keys`",
@@ -66,7 +67,11 @@ pub(super) fn judge(
     let Some(model) = promised.model else {
         return found(judged, allowed);
     };
-    let broken = judge_history(history, model);
+    let broken = if model == asked {
+        judged.clone()
+    } else {
+        judge_history(history, model)
+    };
     match broken.check.status {
         CheckStatus::Pass => return found(judged, allowed),
         CheckStatus::Violation => {}
