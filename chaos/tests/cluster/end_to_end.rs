@@ -154,12 +154,10 @@ fn repeated_runs_end_with_a_table_and_the_most_severe_exit_code() {
     scratch.wait_until_gone();
 }
 
-/// Runs a store with a planted bug under a repeated fault, and expects a safety violation with a witness.
-fn expect_violation(mutant: &str, fault: &str) {
+/// Runs a store with a planted bug under repeated faults, and expects a safety violation with a witness.
+fn expect_violation(mutant: &str, schedule: &str) {
     let scratch = Scratch::new();
-    let scenario = format!(
-        "name: planted\nduration: 13s\nworkload: {{ rate: 400/s, clients: 32, keys: 16 }}\nfaults:\n  - {fault}\n"
-    );
+    let scenario = format!("name: planted\nworkload: {{ rate: 400/s, clients: 32, keys: 16 }}\n{schedule}\n");
     let output = scratch.run(
         &scratch.write(&without_deadlines(&scenario)),
         &[
@@ -200,9 +198,11 @@ fn expect_violation(mutant: &str, fault: &str) {
 
 #[test]
 fn acknowledging_before_the_log_is_durable_is_caught() {
+    // Each episode waits until the nodes serve again, however long they take to start.
     expect_violation(
         "M30",
-        "kill: { target: all, at: 1s, for: 300ms, every: 2s, times: 5 }",
+        "duration: 2m\nfailover_time: 500ms\nepisodes:\n  \
+         - { name: crash, times: 5, steps: [{ kill: { target: all, offset: 500ms, for: 300ms } }] }",
     );
 }
 
@@ -211,7 +211,7 @@ fn acknowledging_before_the_log_is_durable_is_caught() {
 fn slow_acknowledging_before_replication_to_a_majority_is_caught() {
     expect_violation(
         "M45",
-        "partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }",
+        "duration: 13s\nfaults:\n  - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }",
     );
 }
 
