@@ -113,7 +113,7 @@ impl Finished {
     }
 }
 
-/// Adds the load and the messages to the results, and returns the details for their page.
+/// Adds the samples, the load and the messages to the results, and returns the details for their page.
 fn add_observed(results: &mut record::Run, folder: &RunFolder, record: Option<RunRecord>) -> Detail {
     let Some(record) = record else {
         // If the run failed during its load, only its files have what happened until then. The details say if they are unreadable.
@@ -123,6 +123,9 @@ fn add_observed(results: &mut record::Run, folder: &RunFolder, record: Option<Ru
     };
     results.load = record.load_statistics().cloned();
     results.messages = record.messages;
+    if let Some(timeline) = &mut results.timeline {
+        timeline.samples = record.samples;
+    }
     let detail = Detail::of_history(results, record.latencies.as_ref(), &record.events);
     if results.load.is_none() {
         results.history = Some(record.events.into_iter().collect());

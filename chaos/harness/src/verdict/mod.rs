@@ -127,7 +127,7 @@ pub(crate) struct Measured {
     is_external: bool,
 }
 
-/// Writes the record, checks it, and returns the verdict with the timeline.
+/// Writes the record, checks it, and returns the verdict with the timeline. Its samples stay in the record: they are too large to copy.
 pub(crate) fn judge(
     scenario: &Scenario,
     folder: &RunFolder,
@@ -160,14 +160,15 @@ pub(crate) fn judge(
     if scenario.workload.transactions.is_some() {
         crate::transactions::write_history(folder, &record.transactions)?;
     }
-    let timeline = Timeline {
+    let mut timeline = Timeline {
         phases: measured.phases.clone(),
         faults: record.windows.clone(),
-        samples: record.samples.clone(),
+        samples: std::mem::take(&mut record.samples),
         final_reads_from: record.final_reads_from,
         halt: record.halt.clone(),
     };
     folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
+    record.samples = std::mem::take(&mut timeline.samples);
     let judgement = verdict(scenario, &nodes, record, &measured);
     Ok((judgement, timeline))
 }

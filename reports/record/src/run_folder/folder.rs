@@ -5,7 +5,7 @@
 //! the time in a run folder's name is an argument.
 
 use std::fs;
-use std::io;
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -276,14 +276,27 @@ impl RunFolder {
     }
 }
 
+const WRITE_BUFFER_BYTES: usize = 64 << 10;
+
 /// Writes a JSON document atomically.
 pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(), RecordError> {
-    let mut text = serde_json::to_vec_pretty(value).map_err(|source| RecordError::Malformed {
-        path: path.to_owned(),
-        source,
+    let file = OutputFile::create(path).map_err(io_error("write", path))?;
+    // A timeline may have hundreds of megabytes, so the text is never in memory as a whole.
+    let mut writer = BufWriter::with_capacity(WRITE_BUFFER_BYTES, file);
+    serde_json::to_writer_pretty(&mut writer, value).map_err(|source| {
+        if source.is_io() {
+            io_error("write", path)(source.into())
+        } else {
+            RecordError::Malformed {
+                path: path.to_owned(),
+                source,
+            }
+        }
     })?;
-    text.push(b'\n');
-    write_atomically(path, &text)
+    let written = writer
+        .write_all(b"\n")
+        .and_then(|()| writer.into_inner()?.finish());
+    written.map_err(io_error("write", path))
 }
 
 /// Reads a JSON document; `None` if it does not exist. A newer schema is an error.
