@@ -43,6 +43,12 @@ pub mod threshold;
 pub mod wire;
 pub mod yaml;
 
+/// For the other packages of this workspace. It may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::screen::bar::{is_drawn, progress_bar};
+}
+
 pub use client::{Call, Client, ClientError, ClientOptions, Reads, Route};
 #[doc(hidden)]
 pub use compat::root::*;

@@ -2,7 +2,7 @@
 //!
 //! SIGTERM or SIGINT starts an orderly shutdown. A second one, or a shutdown that takes too long, ends the process at
 //! once, whatever blocks the node: no acknowledged write depends on how a process ends. SIGHUP only reloads
-//! certificates.
+//! certificates, also under `nohup`.
 
 use std::future::Future;
 use std::io;
@@ -10,7 +10,8 @@ use std::process::exit;
 use std::thread;
 use std::time::Duration;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use edges::signals::{Copies, Signal, StopRequests};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -25,23 +26,20 @@ pub(crate) fn listen() -> io::Result<impl Future<Output = ()>> {
         .enable_all()
         .build()?;
     let entered = runtime.enter();
-    let mut signals = StopSignals {
-        terminate: signal(SignalKind::terminate())?,
-        interrupt: signal(SignalKind::interrupt())?,
-    };
+    let mut requests = StopRequests::listen(&[Signal::SIGTERM, Signal::SIGINT], Copies::OfTimeout)?;
     // Certificates are reloaded elsewhere; this registration keeps SIGHUP from ending a process without any.
     let _ = signal(SignalKind::hangup())?;
     drop(entered);
     let (stop, stopping) = oneshot::channel();
     let handle_signals = async move {
-        signals.next().await;
+        requests.first().await;
         tracing::info!("stopping");
         // The receiver may be gone already.
         let _ = stop.send(());
         tokio::select! {
-            signal = signals.next() => {
+            signal = requests.second() => {
                 tracing::warn!("second stop signal: exiting at once; no acknowledged write is lost");
-                exit(128 + signal.as_raw_value())
+                exit(128 + signal as i32)
             }
             () = sleep(SHUTDOWN_TIMEOUT), if !mutant!(M54) => {
                 tracing::error!("shutdown took longer than {SHUTDOWN_TIMEOUT:?}: exiting; no acknowledged write is lost");
@@ -56,19 +54,4 @@ pub(crate) fn listen() -> io::Result<impl Future<Output = ()>> {
         // The sender lives until the process ends.
         let _ = stopping.await;
     })
-}
-
-/// The signals that ask a node to stop.
-struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl StopSignals {
-    async fn next(&mut self) -> SignalKind {
-        tokio::select! {
-            _ = self.terminate.recv() => SignalKind::terminate(),
-            _ = self.interrupt.recv() => SignalKind::interrupt(),
-        }
-    }
 }

@@ -1,10 +1,8 @@
 //! Ctrl-C, SIGTERM and SIGHUP: the first ends the run gracefully, the second ends the process.
 
-use std::fs;
-
+use edges::signals::{Copies, watch_for_stop};
 use engine::run::stop_signal;
 use stores::target::stop_all;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use super::{CommandError, INTERRUPTED};
@@ -15,41 +13,15 @@ pub(super) struct Interrupts {
 }
 
 impl Interrupts {
-    /// Installs the handlers. A second Ctrl-C or SIGTERM ends the process; a second SIGHUP does not, because a closed
-    /// terminal may send several.
+    /// Installs the handlers.
     pub(super) fn listen() -> Result<Interrupts, CommandError> {
-        let on = |kind| signal(kind).map_err(CommandError::environment);
-        let (mut interrupts, mut terminations) = (on(SignalKind::interrupt())?, on(SignalKind::terminate())?);
-        // Under nohup, the process must outlive the terminal.
-        let mut hangups = if ignores_hangup() {
-            None
-        } else {
-            Some(on(SignalKind::hangup())?)
+        let message = "interrupted: waiting for operations in flight (press Ctrl-C again to quit now)";
+        let before_exit = || {
+            edges::say!("interrupted again: the record is incomplete");
+            stop_all();
         };
-        let (sender, received) = watch::channel(false);
-        tokio::spawn(async move {
-            loop {
-                let hung_up = tokio::select! {
-                    Some(()) = interrupts.recv() => false,
-                    Some(()) = terminations.recv() => false,
-                    Some(()) = next(&mut hangups) => true,
-                    else => return,
-                };
-                match (sender.send_replace(true), hung_up) {
-                    (false, _) => {
-                        edges::say!(
-                            "interrupted: waiting for operations in flight (press Ctrl-C again to quit now)"
-                        );
-                    }
-                    (true, true) => {}
-                    (true, false) => {
-                        edges::say!("interrupted again: the record is incomplete");
-                        stop_all();
-                        std::process::exit(i32::from(INTERRUPTED));
-                    }
-                }
-            }
-        });
+        let received = watch_for_stop(Copies::OfTimeout, message.to_owned(), before_exit)
+            .map_err(CommandError::environment)?;
         Ok(Interrupts { received })
     }
 
@@ -77,25 +49,6 @@ impl Interrupts {
     }
 }
 
-async fn next(signals: &mut Option<Signal>) -> Option<()> {
-    match signals {
-        Some(signals) => signals.recv().await,
-        None => std::future::pending().await,
-    }
-}
-
-/// Whether SIGHUP was ignored at the start, as under nohup. False if that is unknown.
-fn ignores_hangup() -> bool {
-    fs::read_to_string("/proc/self/status").is_ok_and(|status| has_hangup_ignored(&status))
-}
-
-/// `status` is the content of `/proc/PID/status`; bit 0 of `SigIgn` is signal 1, SIGHUP.
-fn has_hangup_ignored(status: &str) -> bool {
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .is_some_and(|mask| mask & 1 == 1)
-}
-
 /// Resolves at the first signal; a second one ends the process.
 pub(super) fn first_interrupt() -> Result<oneshot::Receiver<()>, CommandError> {
     Ok(Interrupts::listen()?.stop())
@@ -117,17 +70,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-
-    #[test]
-    fn ignored_hangup_is_read_from_the_process_status() {
-        assert!(has_hangup_ignored(
-            "Name:\tx\nSigIgn:\t0000000000001001\nSigCgt:\t0\n"
-        ));
-        assert!(!has_hangup_ignored(
-            "SigBlk:\t0000000000000001\nSigIgn:\t0000000000001000\n"
-        ));
-        assert!(!has_hangup_ignored(""));
-    }
 
     #[tokio::test]
     async fn one_interrupt_stops_current_and_later_work() {

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::Args;
+use edges::signals::{Signal, Signals};
 use stores::echo::server::serve_echo;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::{CommandError, ENVIRONMENT};
 
@@ -37,7 +37,7 @@ fn serve(port: u16) -> Result<(), CommandError> {
         .build()
         .map_err(CommandError::environment)?;
     runtime.block_on(async {
-        let mut terminate = signal(SignalKind::terminate()).map_err(CommandError::environment)?;
+        let mut terminate = Signals::listen(&[Signal::SIGTERM]).map_err(CommandError::environment)?;
         let listening = |port| {
             // Ignore write errors: the server works without a reader.
             let mut out = io::stdout();

@@ -3,10 +3,12 @@
 use std::io;
 use std::time::Duration;
 
+use edges::terminal::is_foreground;
 use engine::run::Progress;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 use ratatui::backend::Backend;
 
+use super::bar::progress_bar;
 use super::live::Live;
 use super::mode::DisplayMode;
 use super::snapshot::Snapshot;
@@ -20,14 +22,20 @@ const BAR_HZ: u8 = 5;
 
 /// A progress display. Dropping it restores the terminal.
 #[derive(Debug)]
-pub struct Display(Option<Kind>);
+pub struct Display {
+    kind: Kind,
+    /// Whether the display is on the terminal of this process, whose foreground it needs.
+    is_on_terminal: bool,
+    /// When the next plain line is due.
+    next_line: Duration,
+}
 
 #[derive(Debug)]
 enum Kind {
     Silent,
     Screen(Live<Snapshot>),
     Bar(ProgressBar),
-    Lines { next: Duration },
+    Lines,
 }
 
 impl Display {
@@ -36,7 +44,7 @@ impl Display {
     pub fn new(mode: DisplayMode, total: Duration) -> Display {
         let kind = match mode {
             DisplayMode::Silent => Kind::Silent,
-            DisplayMode::Lines => Kind::Lines { next: LINE_EVERY },
+            DisplayMode::Lines => Kind::Lines,
             DisplayMode::Bar => Kind::Bar(bar(total)),
             DisplayMode::Screen { color } => match Live::on_terminal(Picture::default(), color) {
                 Ok(live) => Kind::Screen(live),
@@ -46,34 +54,31 @@ impl Display {
                 }
             },
         };
-        Display(Some(kind))
+        Display {
+            kind,
+            is_on_terminal: true,
+            next_line: LINE_EVERY,
+        }
     }
 
     /// Starts the live screen on any backend, without keys and signals, for example for benchmarks.
     pub fn on_backend<B: Backend + Send + 'static>(backend: B, color: bool) -> io::Result<Display> {
-        Ok(Display(Some(Kind::Screen(Live::on_backend(
-            Picture::default(),
-            backend,
-            color,
-        )?))))
+        Ok(Display {
+            kind: Kind::Screen(Live::on_backend(Picture::default(), backend, color)?),
+            is_on_terminal: false,
+            next_line: LINE_EVERY,
+        })
     }
 
     /// Shows a report without blocking: the live screen drops it if too many are pending.
     pub fn show(&mut self, progress: &Progress) {
-        let Some(kind) = &mut self.0 else { return };
-        match kind {
-            Kind::Silent => {}
+        match &self.kind {
+            Kind::Silent => return,
             Kind::Screen(live) => {
                 if live.show(Snapshot::from(progress)).is_err() {
                     // The user has stopped the run. Continue with lines, so that messages about that stay readable.
-                    let closed = std::mem::replace(
-                        kind,
-                        Kind::Lines {
-                            next: progress.elapsed,
-                        },
-                    );
-                    finish(closed);
-                    self.show(progress);
+                    self.replace(Kind::Lines);
+                    self.next_line = progress.elapsed;
                 }
             }
             Kind::Bar(bar) => {
@@ -81,40 +86,39 @@ impl Display {
                 bar.set_position(progress.elapsed.min(progress.total).as_millis() as u64);
                 bar.set_message(line(progress));
             }
-            Kind::Lines { next } => {
-                if progress.elapsed >= *next {
-                    edges::say!("{}", line(progress));
-                    while *next <= progress.elapsed {
-                        *next += LINE_EVERY;
-                    }
-                }
-            }
+            Kind::Lines => {}
+        }
+        if progress.elapsed < self.next_line {
+            return;
+        }
+        if matches!(self.kind, Kind::Lines) || self.is_on_terminal && !is_foreground() {
+            edges::say!("{}", line(progress));
+        }
+        while self.next_line <= progress.elapsed {
+            self.next_line += LINE_EVERY;
         }
     }
 
     /// Ends the display and restores the terminal.
-    pub fn finish(mut self) {
-        self.0.take().into_iter().for_each(finish);
+    pub fn finish(self) {}
+
+    fn replace(&mut self, kind: Kind) {
+        match std::mem::replace(&mut self.kind, kind) {
+            Kind::Silent | Kind::Lines => {}
+            Kind::Screen(live) => live.finish(),
+            Kind::Bar(bar) => bar.finish_and_clear(),
+        }
     }
 }
 
 impl Drop for Display {
     fn drop(&mut self) {
-        self.0.take().into_iter().for_each(finish);
-    }
-}
-
-fn finish(kind: Kind) {
-    match kind {
-        Kind::Silent | Kind::Lines { .. } => {}
-        Kind::Screen(live) => live.finish(),
-        Kind::Bar(bar) => bar.finish_and_clear(),
+        self.replace(Kind::Silent);
     }
 }
 
 fn bar(total: Duration) -> ProgressBar {
-    let target = ProgressDrawTarget::stderr_with_hz(BAR_HZ);
-    let bar = ProgressBar::with_draw_target(Some(total.as_millis() as u64), target);
+    let bar = progress_bar(Some(total.as_millis() as u64), BAR_HZ);
     let style = ProgressStyle::with_template("{wide_bar} {msg}");
     bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     bar
@@ -178,10 +182,7 @@ mod tests {
     fn lines_are_printed_periodically() {
         let mut display = Display::new(DisplayMode::Lines, Duration::from_secs(30));
         display.show(&progress());
-        let Some(Kind::Lines { next }) = &display.0 else {
-            panic!("{display:?}")
-        };
-        assert_eq!(*next, Duration::from_secs(20));
+        assert_eq!(display.next_line, Duration::from_secs(20));
         display.finish();
     }
 
@@ -190,11 +191,11 @@ mod tests {
         // A backend of size zero draws nothing. Replace its thread with one that has ended.
         let mut display = Display::on_backend(TestBackend::new(0, 0), false).unwrap();
         display.show(&progress());
-        assert!(matches!(display.0, Some(Kind::Screen(_))));
+        assert!(matches!(display.kind, Kind::Screen(_)));
         let gone = Live::closed();
-        display.0 = Some(Kind::Screen(gone));
+        display.kind = Kind::Screen(gone);
         display.show(&progress());
-        assert!(matches!(display.0, Some(Kind::Lines { .. })));
+        assert!(matches!(display.kind, Kind::Lines));
         display.finish();
     }
 }

@@ -8,14 +8,13 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_cha
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use ratatui::backend::{Backend, CrosstermBackend};
-use ratatui::crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
+use edges::signals::{Signal, Signals, interrupt_this_process};
+use ratatui::backend::Backend;
 use ratatui::{Frame, Terminal};
-use tokio::signal::unix::{Signal as Signals, SignalKind, signal};
+use tokio::runtime::Runtime;
 
-use super::terminal::TerminalGuard;
+use super::keys::{Key, Keyboard};
+use super::terminal::{Tty, never_stop_for_terminal};
 
 /// Capacity of the report channel.
 pub(super) const REPORTS_MAX: usize = 4;
@@ -71,21 +70,17 @@ pub struct Live<R> {
 pub struct Closed;
 
 impl<R: Send + 'static> Live<R> {
-    /// Takes control of the terminal on standard error.
+    /// Takes control of the terminal on standard error, whenever this process is in its foreground.
     pub fn on_terminal(picture: impl Picture<Report = R>, color: bool) -> io::Result<Live<R>> {
         let (reports, receiver) = sync_channel(REPORTS_MAX);
-        let guard = TerminalGuard::take()?;
-        let terminal = Terminal::new(CrosstermBackend::new(io::stderr()))?;
+        let tty = Tty::claim()?;
         let thread = thread::Builder::new().name("screen".into()).spawn(move || {
-            let stop = {
-                // Restore the terminal before any signal is sent.
-                let _guard = guard;
-                on_terminal(terminal, &receiver, Screen::new(picture, color))
-            };
+            // This restores the terminal before any signal is sent.
+            let stop = on_terminal(tty, &receiver, Screen::new(picture, color));
             drop(receiver);
             if stop == Some(Stop::SendInterrupt) {
-                // The terminal in raw mode does not turn Ctrl-C into a signal. A process may always signal itself.
-                let _ = kill(Pid::this(), Signal::SIGINT);
+                // The terminal in raw mode does not turn Ctrl-C into a signal.
+                interrupt_this_process();
             }
         })?;
         Ok(Live { reports, thread })
@@ -144,120 +139,71 @@ impl<R: Send + 'static> Live<R> {
 enum Stop {
     /// The user pressed a key, so the process must still be signalled.
     SendInterrupt,
-    /// The process has received a signal, or the terminal is gone.
+    /// The process has received a signal, or the terminal does not work.
     AlreadySignalled,
 }
 
 /// Draws until the reports end or the user stops the run.
-fn on_terminal<B: Backend, P: Picture>(
-    mut terminal: Terminal<B>,
+fn on_terminal<P: Picture>(
+    mut tty: Tty,
     reports: &Receiver<P::Report>,
     mut screen: Screen<P>,
 ) -> Option<Stop> {
-    let mut signals = StopSignals::start();
+    never_stop_for_terminal();
+    let (mut signals, mut keyboard) = (ScreenSignals::start(), Keyboard::open());
     loop {
         if screen.take_in(reports).is_err() {
             return None;
         }
-        if screen.draw_if_due(&mut terminal, Instant::now()).is_err() {
+        let keys = tty.canvas().and_then(|canvas| match canvas {
+            Some(canvas) => screen
+                .draw_if_due(canvas, Instant::now())
+                .map(|_| keyboard.pressed()),
+            None => Ok(Vec::new()),
+        });
+        let Ok(keys) = keys else {
             return Some(Stop::AlreadySignalled);
-        }
-        if let Some(stop) = signals.wait(WAKE_EVERY) {
-            return Some(stop);
-        }
-        while event::poll(Duration::ZERO).is_ok_and(|there| there) {
-            match event::read().map(|event| key(&event)) {
-                Ok(Some(Key::Stop)) => return Some(Stop::SendInterrupt),
-                Ok(Some(Key::Pause)) => screen.toggle_pause(),
-                Ok(Some(Key::Resize)) => screen.next_frame = Instant::now(),
-                Ok(None) => {}
-                Err(_) => break,
+        };
+        for key in keys {
+            match key {
+                Key::Stop => return Some(Stop::SendInterrupt),
+                Key::Pause => screen.toggle_pause(),
+                Key::Suspend => tty.suspend(),
             }
+        }
+        match signals.wait(WAKE_EVERY) {
+            None => {}
+            Some(Signal::SIGCONT) => tty.continued(),
+            Some(Signal::SIGINT | Signal::SIGTERM) => return Some(Stop::AlreadySignalled),
+            Some(_) => return Some(Stop::SendInterrupt),
         }
     }
 }
 
-/// Handlers of the signals that end a run. They also prevent signals without another handler from ending the process
+/// Handlers of SIGCONT and of the signals that end a run. They also prevent signals without another handler from ending the process
 /// while the terminal is in raw mode.
-struct StopSignals {
-    runtime: Option<tokio::runtime::Runtime>,
-    /// Signals that also stop the run.
-    stopping: Vec<Signals>,
-    /// Signals after which the run must be stopped with SIGINT.
-    other: Vec<Signals>,
-}
+struct ScreenSignals(Option<(Signals, Runtime)>);
 
-impl StopSignals {
-    /// Works with fewer signals, or none, if a handler or the runtime is not available.
-    fn start() -> StopSignals {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .ok();
-        let _entered = runtime.as_ref().map(|runtime| runtime.enter());
-        let listen = |kinds: [SignalKind; 2]| match _entered {
-            Some(_) => kinds.into_iter().filter_map(|kind| signal(kind).ok()).collect(),
-            None => Vec::new(),
-        };
-        let stopping = listen([SignalKind::interrupt(), SignalKind::terminate()]);
-        let other = listen([SignalKind::hangup(), SignalKind::quit()]);
-        drop(_entered);
-        StopSignals {
-            runtime,
-            stopping,
-            other,
-        }
+impl ScreenSignals {
+    /// Works without signals if a handler or the runtime is not available.
+    fn start() -> ScreenSignals {
+        use Signal::{SIGCONT, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let started = runtime.and_then(|runtime| {
+            let signals =
+                runtime.block_on(async { Signals::listen(&[SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCONT]) })?;
+            Ok((signals, runtime))
+        });
+        ScreenSignals(started.ok())
     }
 
     /// Waits for `time` or a signal.
-    fn wait(&mut self, time: Duration) -> Option<Stop> {
-        let Some(runtime) = &self.runtime else {
+    fn wait(&mut self, time: Duration) -> Option<Signal> {
+        let Some((signals, runtime)) = &mut self.0 else {
             thread::sleep(time);
             return None;
         };
-        let (stopping, other) = (&mut self.stopping, &mut self.other);
-        runtime.block_on(async {
-            tokio::select! {
-                () = any(stopping) => Some(Stop::AlreadySignalled),
-                () = any(other) => Some(Stop::SendInterrupt),
-                () = tokio::time::sleep(time) => None,
-            }
-        })
-    }
-}
-
-/// Resolves at the first of the signals.
-async fn any(signals: &mut [Signals]) {
-    std::future::poll_fn(|context| {
-        let received = signals
-            .iter_mut()
-            .any(|signal| matches!(signal.poll_recv(context), std::task::Poll::Ready(Some(()))));
-        if received {
-            std::task::Poll::Ready(())
-        } else {
-            std::task::Poll::Pending
-        }
-    })
-    .await;
-}
-
-#[derive(Debug, PartialEq, Eq)]
-enum Key {
-    Stop,
-    Pause,
-    Resize,
-}
-
-fn key(event: &Event) -> Option<Key> {
-    match event {
-        Event::Resize(..) => Some(Key::Resize),
-        Event::Key(key) if key.kind == KeyEventKind::Press => match key.code {
-            KeyCode::Char('c' | 'C') if key.modifiers.contains(KeyModifiers::CONTROL) => Some(Key::Stop),
-            KeyCode::Char('q' | 'Q') => Some(Key::Stop),
-            KeyCode::Char('p' | 'P') => Some(Key::Pause),
-            _ => None,
-        },
-        _ => None,
+        runtime.block_on(async { tokio::time::timeout(time, signals.recv()).await.ok() })
     }
 }
 
@@ -323,7 +269,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use ratatui::backend::TestBackend;
-    use ratatui::crossterm::event::KeyEvent;
 
     use super::*;
     use crate::screen::snapshot::Snapshot;
@@ -396,21 +341,6 @@ mod tests {
         assert_eq!(screen.present.history.last(usize::MAX).count(), 13);
         drop(reports);
         assert_eq!(screen.take_in(&receiver), Err(Closed));
-    }
-
-    #[test]
-    fn keys_are_recognised() {
-        let press = |code, modifiers| key(&Event::Key(KeyEvent::new(code, modifiers)));
-        let none = KeyModifiers::NONE;
-        assert_eq!(press(KeyCode::Char('q'), none), Some(Key::Stop));
-        assert_eq!(press(KeyCode::Char('c'), KeyModifiers::CONTROL), Some(Key::Stop));
-        assert_eq!(press(KeyCode::Char('c'), none), None);
-        assert_eq!(press(KeyCode::Char('p'), none), Some(Key::Pause));
-        assert_eq!(press(KeyCode::Esc, none), None);
-        assert_eq!(key(&Event::Resize(10, 10)), Some(Key::Resize));
-        let mut release = KeyEvent::new(KeyCode::Char('q'), none);
-        release.kind = KeyEventKind::Release;
-        assert_eq!(key(&Event::Key(release)), None);
     }
 
     #[test]

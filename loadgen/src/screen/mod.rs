@@ -8,11 +8,13 @@
 //!
 //! [`Live`] shows any [`Picture`]; this crate's picture shows a [`Snapshot`] and is wrapped by [`Display`].
 //!
-//! Keys: `q` and Ctrl-C stop the run; `p` pauses the display. When the run is being stopped, plain lines replace the
-//! screen, so that messages stay readable.
+//! Keys: `q` and Ctrl-C stop the run; `p` pauses the display; Ctrl-Z suspends the process. When the run is being stopped, plain lines
+//! replace the screen, so that messages stay readable. They also do while the process is in the background.
 
+pub(crate) mod bar;
 mod display;
 mod history;
+mod keys;
 mod live;
 mod mode;
 mod snapshot;

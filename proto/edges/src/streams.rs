@@ -1,12 +1,16 @@
 //! Standard output and standard error.
 //!
-//! Neither ever stops a command or panics. A reader that has closed its pipe is done, as in `| head -1`. Any other failure of standard
-//! output is reported by [`finish`], so that it cannot hide a finding. Failures of standard error are ignored.
+//! Neither ever stops a command or panics. A reader that has closed its pipe is done, as in `| head -1`, and so is a terminal that has
+//! closed. Any other failure of standard output is reported by [`finish`], so that it cannot hide a finding. Failures of standard error
+//! are ignored.
 //!
 //! Once standard output is an [output file](crate::output), everything else goes to standard error.
 
 use std::fmt::Display;
+use std::fs::File;
 use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -25,6 +29,9 @@ const MESSAGE_BYTES_MAX: usize = 32 << 10;
 
 /// How long to wait for room in a non-blocking stream.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
+
+/// The error of a terminal that has closed, and of a disk that fails.
+const EIO: i32 = 5;
 
 /// The first failure of standard output.
 static FAILURE: OnceLock<io::Error> = OnceLock::new();
@@ -46,7 +53,12 @@ pub fn say(message: impl Display) {
 /// Like [`say()`], for a document that a program reads, which must not be shortened.
 pub fn say_whole(document: impl Display) {
     let text = for_terminal(&format!("{document}\n"), Colours::Escaped);
-    let _ = Blocking(io::stderr().lock()).write_all(text.as_bytes());
+    draw(text.as_bytes());
+}
+
+/// Writes bytes to standard error as they are.
+pub fn draw(bytes: &[u8]) {
+    let _ = Blocking(io::stderr().lock()).write_all(bytes);
 }
 
 /// A message as [`say!`] shows it.
@@ -89,11 +101,11 @@ pub fn print_coloured(text: impl AsRef<str>) {
 /// Writes bytes to standard output as they are, and leaves a failure to the caller.
 pub fn write(bytes: &[u8]) -> io::Result<()> {
     if IS_OUTPUT_FILE.load(Relaxed) {
-        let _ = Blocking(io::stderr().lock()).write_all(bytes);
+        draw(bytes);
         return Ok(());
     }
     let mut out = Blocking(io::stdout().lock());
-    ignore_closed_pipe(out.write_all(bytes).and_then(|()| out.flush()))
+    ignore_closed_stdout(out.write_all(bytes).and_then(|()| out.flush()))
 }
 
 /// The exit code of a program whose command has ended with `code`. If its results were lost, it says so and does not succeed.
@@ -111,7 +123,7 @@ pub fn finish(code: ExitCode) -> ExitCode {
 
 /// Keeps a failure of standard output for [`finish`].
 pub(crate) fn remember(written: io::Result<()>) {
-    if let Err(error) = ignore_closed_pipe(written) {
+    if let Err(error) = ignore_closed_stdout(written) {
         let _ = FAILURE.set(error);
     }
 }
@@ -119,6 +131,19 @@ pub(crate) fn remember(written: io::Result<()>) {
 /// Reserves standard output for an output file. Returns whether it was free.
 pub(crate) fn reserve_for_file() -> bool {
     !IS_OUTPUT_FILE.swap(true, Relaxed)
+}
+
+fn ignore_closed_stdout(written: io::Result<()>) -> io::Result<()> {
+    // A terminal that has closed no longer says that it is one.
+    let is_device = || {
+        let stdout = io::stdout().as_fd().try_clone_to_owned().map(File::from);
+        let metadata = stdout.and_then(|file| file.metadata());
+        metadata.is_ok_and(|metadata| metadata.file_type().is_char_device())
+    };
+    match written {
+        Err(error) if error.raw_os_error() == Some(EIO) && is_device() => Ok(()),
+        written => ignore_closed_pipe(written),
+    }
 }
 
 pub(crate) fn ignore_closed_pipe(written: io::Result<()>) -> io::Result<()> {

@@ -1,10 +1,12 @@
-//! What the tests of all packages share: seeds, waiting for a condition, functions that run as processes, and the check of a command line.
+//! What the tests of all packages share: seeds, waiting for a condition, functions that run as processes, terminals, and the check of a
+//! command line.
 //!
 //! This package is internal. It is a dependency of tests only, and may change in any release.
 
 mod commands;
 mod program;
 mod seed;
+mod terminal;
 mod wait;
 
 pub use commands::Commands;
@@ -12,4 +14,5 @@ pub use program::Program;
 #[cfg(feature = "properties")]
 pub use seed::properties;
 pub use seed::{rounds, seed, seed_or};
+pub use terminal::Terminal;
 pub use wait::{Deadline, eventually};

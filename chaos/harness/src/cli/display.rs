@@ -1,9 +1,10 @@
-//! Shows the progress of a run: as a live view or a bar on a terminal, and as plain lines elsewhere.
+//! Shows the progress of a run: as a live view or a bar in the foreground of a terminal, and as plain lines elsewhere.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use edges::terminal::is_foreground;
 use indicatif::ProgressBar;
 use loadgen::screen::{ColorMode, DisplayMode, DisplayPreferences, Live, ScreenMode, TerminalEnvironment};
 
@@ -32,12 +33,16 @@ pub(super) struct DisplayArgs {
 }
 
 /// The display of one run.
-pub(super) struct RunDisplay(Mutex<DisplayKind>);
+pub(super) struct RunDisplay {
+    kind: Mutex<DisplayKind>,
+    /// When the progress was last printed as a line.
+    last_line: Mutex<Instant>,
+}
 
 enum DisplayKind {
     Live(Live<State>, Box<State>),
     Bar(ProgressBar),
-    Lines { last: Instant },
+    Lines,
 }
 
 impl RunDisplay {
@@ -48,39 +53,45 @@ impl RunDisplay {
             quiet: false,
             json,
         };
-        RunDisplay(Mutex::new(
-            match DisplayMode::choose(options, TerminalEnvironment::detect()) {
-                DisplayMode::Screen { color } => match Live::on_terminal(View::default(), color) {
-                    Ok(live) => DisplayKind::Live(live, Box::new(State::new(title))),
-                    Err(error) => {
-                        print_stderr(&format!(
-                            "no live view: {error}; use --screen off to avoid this message"
-                        ));
-                        DisplayKind::Bar(progress_bar(0))
-                    }
-                },
-                DisplayMode::Bar => DisplayKind::Bar(progress_bar(0)),
-                DisplayMode::Lines | DisplayMode::Silent => lines(),
+        let kind = match DisplayMode::choose(options, TerminalEnvironment::detect()) {
+            DisplayMode::Screen { color } => match Live::on_terminal(View::default(), color) {
+                Ok(live) => DisplayKind::Live(live, Box::new(State::new(title))),
+                Err(error) => {
+                    print_stderr(&format!(
+                        "no live view: {error}; use --screen off to avoid this message"
+                    ));
+                    DisplayKind::Bar(progress_bar(0))
+                }
             },
-        ))
+            DisplayMode::Bar => DisplayKind::Bar(progress_bar(0)),
+            DisplayMode::Lines | DisplayMode::Silent => DisplayKind::Lines,
+        };
+        RunDisplay {
+            kind: Mutex::new(kind),
+            last_line: Mutex::new(Instant::now()),
+        }
     }
 
     pub(super) fn event(&self, event: RunEvent) {
-        let mut kind = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kind = self.kind.lock().unwrap_or_else(PoisonError::into_inner);
         if let DisplayKind::Live(live, state) = &mut *kind {
             state.take_in(&event);
-            if live.show(State::clone(state)).is_ok() {
+            if live.show(State::clone(state)).is_err() {
+                // The run is being interrupted, and plain lines show better how it ends.
+                finish(std::mem::replace(&mut *kind, DisplayKind::Lines));
+            } else if is_foreground() {
                 return;
             }
-            // The run is being interrupted, and plain lines show better how it ends.
-            finish(std::mem::replace(&mut *kind, lines()));
         }
-        kind.event(event);
+        kind.event(
+            event,
+            &mut self.last_line.lock().unwrap_or_else(PoisonError::into_inner),
+        );
     }
 
     /// Restores the terminal before it returns.
     pub(super) fn finish(self) {
-        finish(self.0.into_inner().unwrap_or_else(PoisonError::into_inner));
+        finish(self.kind.into_inner().unwrap_or_else(PoisonError::into_inner));
     }
 }
 
@@ -88,16 +99,12 @@ fn finish(kind: DisplayKind) {
     match kind {
         DisplayKind::Live(live, _) => live.finish(),
         DisplayKind::Bar(bar) => bar.finish_and_clear(),
-        DisplayKind::Lines { .. } => {}
+        DisplayKind::Lines => {}
     }
 }
 
-fn lines() -> DisplayKind {
-    DisplayKind::Lines { last: Instant::now() }
-}
-
 impl DisplayKind {
-    fn event(&mut self, event: RunEvent) {
+    fn event(&self, event: RunEvent, last_line: &mut Instant) {
         match event {
             RunEvent::Host { what } => self.line(format!("  {what}")),
             RunEvent::Ready {
@@ -129,23 +136,23 @@ impl DisplayKind {
                     total.as_secs_f64(),
                     counts.ok
                 );
-                self.progress(elapsed, total, text);
+                self.progress(elapsed, total, text, last_line);
             }
         }
     }
 
-    fn progress(&mut self, elapsed: Duration, total: Duration, text: String) {
+    fn progress(&self, elapsed: Duration, total: Duration, text: String, last_line: &mut Instant) {
         match self {
-            DisplayKind::Bar(bar) => {
+            DisplayKind::Bar(bar) if is_foreground() => {
                 bar.set_length(total.as_millis() as u64);
                 bar.set_position(elapsed.as_millis() as u64);
                 bar.set_message(text);
             }
-            DisplayKind::Lines { last } if last.elapsed() >= PLAIN_INTERVAL => {
-                *last = Instant::now();
+            _ if last_line.elapsed() >= PLAIN_INTERVAL => {
+                *last_line = Instant::now();
                 print_stderr(&format!("  {text}"));
             }
-            DisplayKind::Lines { .. } | DisplayKind::Live(..) => {}
+            _ => {}
         }
     }
 

@@ -36,10 +36,11 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::say;
+use edges::signals::{Copies, watch_for_stop};
 use edges::streams::{self, print as print_stdout};
 use indicatif::{ProgressBar, ProgressStyle};
 use reports::record::Outcome;
@@ -269,10 +270,13 @@ fn print_stderr(line: &str) {
     streams::say(line);
 }
 
-/// A progress bar, which is only drawn on a terminal.
+/// How often a progress bar is redrawn at most, per second.
+const BAR_HZ: u8 = 20;
+
+/// A progress bar, which is only drawn in the foreground of a terminal.
 fn progress_bar(length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is a constant");
-    ProgressBar::new(length).with_style(style)
+    loadgen::internal::progress_bar(Some(length), BAR_HZ).with_style(style)
 }
 
 /// Prints a line above a progress bar, after the time that has passed.
@@ -299,6 +303,10 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
 
 /// This executable; an empty path if the system does not tell it.
 fn executable() -> PathBuf {
+    // The program of the unit tests has no hidden commands, so it must not be tried as a tracer or as the keeper of namespaces.
+    if cfg!(test) {
+        return PathBuf::new();
+    }
     std::env::current_exe().unwrap_or_default()
 }
 
@@ -310,10 +318,6 @@ fn node_command() -> std::io::Result<Vec<String>> {
     ])
 }
 
-/// A second signal within this time counts as the same one: `timeout` signals the process first, and then its whole
-/// group.
-const REPEATED_SIGNAL_WINDOW: Duration = Duration::from_millis(300);
-
 /// Turns true at the first SIGINT, SIGTERM or SIGHUP. A second signal exits this process at once, and its nodes exit
 /// with it.
 fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
@@ -322,27 +326,6 @@ fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> 
 
 /// Like `watch_for_interrupt`. `doing` tells the user what the command does after the signal.
 fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
-    let (sender, receiver) = tokio::sync::watch::channel(false);
-    tokio::spawn(async move {
-        let mut first = None;
-        loop {
-            tokio::select! {
-                _ = interrupt.recv() => {}
-                _ = terminate.recv() => {}
-                _ = hang_up.recv() => {}
-            }
-            match first {
-                Some(first) if Instant::elapsed(&first) > REPEATED_SIGNAL_WINDOW => std::process::exit(130),
-                Some(_) => continue,
-                None => first = Some(Instant::now()),
-            }
-            sender.send_replace(true);
-            say!("interrupted: {doing}; interrupt again to quit now");
-        }
-    });
-    Ok(receiver)
+    let message = format!("interrupted: {doing}; interrupt again to quit now");
+    watch_for_stop(Copies::All, message, || {})
 }

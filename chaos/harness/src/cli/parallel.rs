@@ -98,7 +98,7 @@ impl<'a> Progress<'a> {
         let digits = usize::from(rate < 10.0);
         let all = reports::count(count, unit);
         let message = format!("{} of {all}, {rate:.digits$}/s", self.done);
-        if self.bar.is_hidden() && self.last_status.elapsed() > STATUS_INTERVAL {
+        if !loadgen::internal::is_drawn(&self.bar) && self.last_status.elapsed() > STATUS_INTERVAL {
             self.last_status = Instant::now();
             print_stderr(&format!("{label}: {message}"));
         }

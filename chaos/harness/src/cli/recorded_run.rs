@@ -19,7 +19,7 @@ use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, planted, print_stderr};
 use crate::runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::{Demands, STORE_FILE, Scenario, admit_here};
+use crate::scenario::{Demands, MemoryAllowance, STORE_FILE, Scenario, admit_here};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -68,6 +68,8 @@ impl RecordedRun {
             (workload.watches, workload.scans, workload.sessions) = (0.into(), 0.into(), 0.into());
         }
         scenario.demands = Demands::recorded(&manifest);
+        let allowed = parse(&manifest.command).and_then(|first| first.scale.scale().max_memory);
+        scenario.memory_allowance = allowed.map_or(MemoryAllowance::Repeated, MemoryAllowance::Bytes);
         let place = load_place(&arguments)?;
         let scenario = SelectedScenario {
             label: scenario.name.value.clone(),

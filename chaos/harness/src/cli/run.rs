@@ -76,7 +76,7 @@ pub(super) struct RunArgs {
     ///
     /// The gallery also shows the settings that prevent a problem. `--target` selects one of the stores, and names select scenarios.
     #[arg(long, conflicts_with_all = ["engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]
-    #[arg(conflicts_with_all = ["duration", "nodes", "rate"])]
+    #[arg(conflicts_with_all = ["duration", "nodes", "rate", "max_memory"])]
     pub(super) gallery: bool,
 
     /// Demand every check: an anomaly fails the run even if the manual of the store allows it.

@@ -22,6 +22,13 @@ pub(super) struct ScaleArgs {
     /// Groups of clients keep their shares of the rate. A closed loop becomes an open one.
     #[arg(long, value_name = "RATE", value_parser = rate)]
     rate: Option<Rate>,
+
+    /// Refuse a run that would need more memory than this, such as 4GiB.
+    ///
+    /// The default is what the machine, the cgroup and `ulimit` allow, and for a run of 8h or more at most 1GiB. The limit is held against
+    /// an estimate, which `chaos validate` shows. The memory of real nodes does not count.
+    #[arg(long, value_name = "BYTES", value_parser = edges::units::bytes, hide_short_help = true)]
+    max_memory: Option<u64>,
 }
 
 impl ScaleArgs {
@@ -30,11 +37,13 @@ impl ScaleArgs {
             duration,
             nodes,
             rate,
+            max_memory,
         } = self;
         Scale {
             duration,
             nodes,
             rate,
+            max_memory,
         }
     }
 }

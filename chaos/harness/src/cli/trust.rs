@@ -1,6 +1,6 @@
 //! Asks for confirmation before a run is repeated: its folder may come from anybody, and name commands, hosts and a shared cluster.
 
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, BufRead, Write};
 
 use clap::Args;
 use reports::printable;
@@ -13,7 +13,7 @@ use crate::scenario::STORE_FILE;
 pub(super) struct TrustArgs {
     /// Use the hosts, commands and programs that the run folder names, without asking.
     ///
-    /// Without this, they are shown first. On a terminal, a question follows; elsewhere, the run is refused.
+    /// Without this, they are shown first. In the foreground of a terminal, a question follows; elsewhere, the run is refused.
     #[arg(long)]
     trust: bool,
 }
@@ -25,7 +25,7 @@ impl TrustArgs {
             return Ok(recorded);
         };
         let folder = recorded.folder.path().display();
-        if io::stdin().is_terminal() && io::stderr().is_terminal() {
+        if edges::terminal::can_ask() {
             let question = format!("repeating {folder} would\n{actions}go on? [y/N] ");
             return if agrees(&question, io::stdin().lock()) {
                 Ok(recorded)

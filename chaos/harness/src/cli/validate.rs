@@ -18,8 +18,11 @@ use super::store_args::StoreArgs;
 use super::{print_stdout, usage_error};
 use crate::fault::PlannedFault;
 use crate::fault::episode::NodeSelector;
-use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
-use crate::scenario::{Scenario, Target};
+use crate::runner::{Engine, QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
+use crate::scenario::{RunOption, Scenario, Target, admit_options};
+
+/// The most random faults that are drawn and shown. Those of a month would need over a gigabyte.
+const FAULTS_MAX: usize = 20_000;
 
 #[derive(Debug, Args)]
 pub(super) struct ValidateArgs {
@@ -36,6 +39,10 @@ pub(super) struct ValidateArgs {
 
     #[command(flatten)]
     scale: ScaleArgs,
+
+    /// Real processes, or the simulator, as for `chaos run`.
+    #[arg(long, value_enum, default_value_t)]
+    engine: Engine,
 
     /// Seed of random faults [default: the scenario's, or a random one].
     #[arg(long, value_name = "N")]
@@ -62,9 +69,14 @@ struct Preview {
     seed: Option<u64>,
     /// An estimate; none in a closed loop.
     bytes_written: Option<u64>,
+    /// An estimate of the peak, without the memory of real nodes.
+    memory_bytes: u64,
     /// What happens besides the faults.
     steps: Vec<String>,
     faults: Vec<FaultPreview>,
+    /// Whether these are only the first of the random faults.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_more_faults: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -87,7 +99,11 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
         Ok(store) => store,
         Err(error) => return usage_error([errors, vec![error]].concat().join("\n")),
     };
+    let on = place.as_ref().map(|_| RunOption::On);
+    let refusals = admit_options(on.as_slice(), place.as_ref(), arguments.engine);
+    errors.extend(refusals.iter().map(|refusal| format!("error: {refusal}")));
     let conditions = Conditions {
+        engine: arguments.engine,
         store: store.as_ref(),
         settings: &arguments.store.with,
         scale: arguments.scale.scale(),
@@ -102,7 +118,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     let mut text = String::new();
     for selected in &selected {
         print_warnings(selected);
-        let preview = Preview::new(selected, place.as_ref(), arguments.seed);
+        let preview = Preview::new(selected, place.as_ref(), arguments);
         text += &if arguments.json {
             format!("{}\n", serde_json::json!(preview))
         } else {
@@ -117,16 +133,17 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
 }
 
 impl Preview {
-    fn new(selected: &SelectedScenario, place: Option<&Inventory>, seed: Option<u64>) -> Preview {
+    fn new(selected: &SelectedScenario, place: Option<&Inventory>, arguments: &ValidateArgs) -> Preview {
         let given = &selected.scenario;
-        let seed = seed.or(given.seed).unwrap_or_else(drawn_seed);
+        let seed = arguments.seed.or(given.seed).unwrap_or_else(drawn_seed);
         let scenario = given
             .clone()
             .within_network(place, &super::executable())
-            .for_run(place, seed);
+            .for_run_up_to(place, seed, FAULTS_MAX + 1);
         let nodes = scenario.cluster.nodes.value as usize;
         let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
             Some(preview) => (preview.hosts, preview.steps),
+            None if arguments.engine == Engine::Sim => (vec!["the simulator".to_owned(); nodes], Vec::new()),
             None => (vec!["this machine".to_owned(); nodes], Vec::new()),
         };
         steps.extend(hazards(&scenario, &[], None));
@@ -137,10 +154,20 @@ impl Preview {
             ),
             None => steps_if_managed(&scenario),
         });
-        if scenario.lacks_failover_time() {
+        if scenario.lacks_failover_time() && arguments.engine == Engine::Process {
             steps.push("measure the failover time T before the load, by taking the leader away".to_owned());
         }
-        let faults = scenario.expand();
+        // As admission sees it, which knows no seed.
+        let memory = given.memory(arguments.engine);
+        steps.push(match arguments.engine {
+            Engine::Process => format!("need {memory}, beside that of the nodes"),
+            Engine::Sim => format!("need {memory}"),
+        });
+        let mut faults = scenario.expand();
+        let has_more_faults = given.has_random_faults() && faults.len() > FAULTS_MAX;
+        if has_more_faults {
+            faults.truncate(FAULTS_MAX);
+        }
         Preview {
             schema: 1,
             kind: "validate",
@@ -150,7 +177,9 @@ impl Preview {
             seconds: scenario.duration.0.as_secs_f64(),
             seed: given.has_random_faults().then_some(seed),
             bytes_written: WriteVolume::of(&scenario).bytes(),
+            memory_bytes: memory.bytes,
             steps,
+            has_more_faults,
             faults: faults
                 .iter()
                 .map(|fault| FaultPreview::new(fault, &hosts))
@@ -184,6 +213,9 @@ impl Preview {
                 .iter()
                 .map(|fault| format!("  - {}", fault.describe())),
         );
+        if self.has_more_faults {
+            lines.push(format!("and more: only the first {FAULTS_MAX} are shown"));
+        }
         lines.iter().map(|line| printable(line) + "\n").collect()
     }
 }

@@ -130,8 +130,8 @@ impl<'a> FaultProfile<'a> {
         }
     }
 
-    /// Random faults until `end`. A fault starts only after all earlier faults of its group have ended.
-    pub(crate) fn faults(mut self, end: Duration) -> Vec<Spanned<ListedFault>> {
+    /// Random faults until `end`, and at most `count_max`. A fault starts only after all earlier faults of its group have ended.
+    pub(crate) fn faults(mut self, end: Duration, count_max: usize) -> Vec<Spanned<ListedFault>> {
         let mut faults = Vec::new();
         let mut free_from = [
             (ExclusionGroup::Members, WARM_UP),
@@ -140,7 +140,7 @@ impl<'a> FaultProfile<'a> {
             (ExclusionGroup::Traffic, WARM_UP),
         ];
         let mut now = WARM_UP;
-        while now < end {
+        while now < end && faults.len() < count_max {
             let kind = self.kind();
             let group = free_from.iter_mut().find(|(group, _)| *group == kind.group());
             let free_from = &mut group.expect("every group is in the list").1;

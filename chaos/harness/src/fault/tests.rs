@@ -15,7 +15,8 @@ use crate::testbed::{Injection, run_now};
 pub(crate) fn samples() -> Vec<ListedFault> {
     let drawn = RandomKind::ALL.iter().flat_map(|kind| {
         (0..10).flat_map(|seed| {
-            FaultProfile::draw(5, &Store::Raft, Some(&[*kind]), seed).faults(Duration::from_secs(120))
+            FaultProfile::draw(5, &Store::Raft, Some(&[*kind]), seed)
+                .faults(Duration::from_secs(120), usize::MAX)
         })
     });
     let others = "[rolling-restart: { at: 1s, for: 1s, between: 1s }, remove: { target: n1, via: n2, at: 1s, for: 1s }]";

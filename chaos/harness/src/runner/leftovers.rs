@@ -44,7 +44,7 @@ pub struct Healed {
 #[derive(Debug, thiserror::Error)]
 pub enum HealError {
     /// The run has not ended.
-    #[error("{} is still running in process {process}; stop it with SIGINT, and it heals everything itself", run.display())]
+    #[error("{} is still running in process {process}; stop it with SIGTERM, and it heals everything itself", run.display())]
     GoesOn {
         /// Run folder.
         run: PathBuf,

@@ -72,6 +72,7 @@ mod latency;
 mod lint;
 mod load;
 mod locks;
+mod memory;
 mod model;
 mod parse;
 mod plan;
@@ -85,7 +86,7 @@ pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Location, Mode, Problem, Quantity, Rate,
     ScenarioError, Severity, Shape, Share, Span, Spanned, Target, Within,
 };
-pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_options};
+pub(crate) use admit::{MemoryAllowance, Refusal, RunOption, admit, admit_here, admit_options};
 pub(crate) use capacity::Capacity;
 pub use demands::Demands;
 pub use faults::Faults;

@@ -53,6 +53,9 @@ pub struct Scenario {
     /// The checks that the scenario's file names, and what the command line demands besides.
     #[serde(skip)]
     pub demands: Demands,
+    /// How much memory a run may need. That is a matter of the machine, so no file says it.
+    #[serde(skip)]
+    pub(crate) memory_allowance: super::MemoryAllowance,
 }
 
 /// The cluster to start.

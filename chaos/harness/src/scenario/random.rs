@@ -22,6 +22,11 @@ impl Scenario {
 
     /// The scenario with its random faults or episodes drawn from this seed. Only their targets are still chosen during the run.
     pub fn drawn(&self, seed: u64) -> Scenario {
+        self.drawn_up_to(seed, usize::MAX)
+    }
+
+    /// Like [`drawn`](Scenario::drawn), with only the first so many random faults.
+    pub(super) fn drawn_up_to(&self, seed: u64, faults_max: usize) -> Scenario {
         let mut scenario = self.clone();
         scenario.seed = Some(seed);
         let named: Option<Vec<RandomKind>> = match &self.faults {
@@ -37,7 +42,7 @@ impl Scenario {
             .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         let cluster = &self.cluster;
         let profile = FaultProfile::draw(cluster.nodes.value, &cluster.target, named.as_deref(), seed);
-        scenario.faults = Faults::Listed(profile.faults(end));
+        scenario.faults = Faults::Listed(profile.faults(end, faults_max));
         scenario
     }
 

@@ -1,6 +1,8 @@
-//! `--duration`, `--nodes` and `--rate`: the same scenario at another scale.
+//! `--duration`, `--nodes`, `--rate` and `--max-memory`: the same scenario at another scale.
 
-use super::{Faults, Generator, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint};
+use super::{
+    Faults, Generator, MemoryAllowance, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint,
+};
 
 /// The lowest rate of a load or a pool, in operations per second. Scaled rates are multiples of it.
 const RATE_STEP: f64 = 0.001;
@@ -12,6 +14,8 @@ pub(crate) struct Scale {
     pub(crate) nodes: Option<u32>,
     /// The rate of all clients together.
     pub(crate) rate: Option<Rate>,
+    /// In bytes.
+    pub(crate) max_memory: Option<u64>,
 }
 
 impl Scale {
@@ -36,6 +40,14 @@ impl Scale {
                 self.rate.map(|rate| rate.to_string()),
                 Scale { rate: None, ..self },
             ),
+            (
+                "--max-memory",
+                self.max_memory.map(exact_size),
+                Scale {
+                    max_memory: None,
+                    ..self
+                },
+            ),
         ];
         all.into_iter()
             .filter_map(|(flag, value, others)| Some(([flag.to_owned(), value?], others)))
@@ -54,6 +66,9 @@ impl Scale {
         }
         if let Some(nodes) = self.nodes {
             scenario.cluster.nodes = Spanned::from_command_line(nodes);
+        }
+        if let Some(bytes) = self.max_memory {
+            scenario.memory_allowance = MemoryAllowance::Bytes(bytes);
         }
         if let Some(rate) = self.rate {
             let is_drawn = matches!(scenario.faults, Faults::Episodes(_));
@@ -95,6 +110,16 @@ impl Scale {
             }
         }
     }
+}
+
+/// A size as a flag takes it.
+fn exact_size(bytes: u64) -> String {
+    let units = [("GiB", 1 << 30), ("MiB", 1 << 20)];
+    let unit = units.into_iter().find(|(_, size)| bytes.is_multiple_of(*size));
+    unit.map_or_else(
+        || bytes.to_string(),
+        |(name, size)| format!("{}{name}", bytes / size),
+    )
 }
 
 impl Scenario {
@@ -169,6 +194,7 @@ mod tests {
             duration,
             nodes,
             rate,
+            max_memory: None,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Parsers for `/proc`, whose formats are described in proc(5). A missing field is `None`.
 
 mod cpu;
+pub mod memory;
 mod tree;
 
 use std::fmt::{Arguments, Write as _};

@@ -8,12 +8,12 @@ use std::process::{Child, Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use edges::signals::Signals;
 use nix::errno::Errno;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitStatus, wait};
 use nix::unistd::{Pid, getppid};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::Processes;
@@ -81,15 +81,11 @@ async fn run(args: &GroupArgs) -> io::Result<ExitCode> {
 /// The kernel announces that with SIGCONT: SIGKILL would leave no time to kill detached descendants, such as the PostgreSQL of
 /// Patroni, and no other signal reaches a suspended process. A suspended process group gets SIGHUP first.
 fn watch_parent(parent: i32) -> io::Result<impl Future<Output = ()>> {
-    let mut resumed = signal(SignalKind::from_raw(Signal::SIGCONT as i32))?;
-    let mut hangup = signal(SignalKind::hangup())?;
+    let mut signals = Signals::listen(&[Signal::SIGCONT, Signal::SIGHUP])?;
     signal_at_end_of(parent, Signal::SIGCONT)?;
     Ok(async move {
         while getppid() == Pid::from_raw(parent) {
-            tokio::select! {
-                _ = resumed.recv() => {}
-                _ = hangup.recv() => {}
-            }
+            signals.recv().await;
         }
     })
 }
@@ -97,7 +93,7 @@ fn watch_parent(parent: i32) -> io::Result<impl Future<Output = ()>> {
 async fn supervise(args: &GroupArgs) -> io::Result<ExitCode> {
     // Orphans become children of this process, so that they can be found.
     set_child_subreaper(true)?;
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut terminate = Signals::listen(&[Signal::SIGTERM])?;
     // For each program, its process or those that have taken its place.
     let mut programs = Vec::new();
     for program in &args.programs {

@@ -1,4 +1,5 @@
-//! Tries every command and flag of a program with broken streams, special files, endless input, ambiguous units and passwords.
+//! Tries every command and flag of a program with broken streams, special files, endless input, ambiguous units and passwords, and
+//! in the background of a terminal.
 //!
 //! Commands and flags are found in the program's `--help`, and the name of a value says what it is: `FILE`, `DIR`, `DURATION`, `BYTES`.
 //! So a new flag is covered automatically, and a new command fails the test until it has an example.
@@ -17,6 +18,8 @@ use tree::{Node, Value};
 use trial::Stream::{Closed, Full, Kept};
 use trial::{Ended, Trial};
 
+use crate::Terminal;
+
 const USAGE: Option<i32> = Some(2);
 const ENVIRONMENT: Option<i32> = Some(5);
 const ERROR_BYTES_MAX: usize = 10_000;
@@ -24,6 +27,10 @@ const ERROR_BYTES_MAX: usize = 10_000;
 const IMPOSSIBLE: &str = "../plain/below";
 /// A login whose password has a comma, at which parsers of lists split it.
 const LOGIN: &str = "app:SeCrEt,SeCrEt@127.0.0.1:0";
+/// Runs a command in the background with SIGHUP and SIGINT ignored, and keeps sending it both. `wait` also returns if the job is stopped.
+const UNATTENDED: &str = r#"trap '' HUP INT; set -m; "$@" & job=$!
+    while kill -HUP $job && kill -INT $job; do sleep 0.01; done 2>/dev/null &
+    wait $job; code=$?; kill -KILL $job 2>/dev/null; exit $code"#;
 
 /// A program, and how to call its commands.
 #[derive(Debug)]
@@ -90,9 +97,10 @@ impl Check<'_> {
             self.broken_streams(&[&node.words[..], &[last.to_owned()]].concat())?;
         }
         self.hides_password(&[&node.words[..], &[LOGIN.to_owned(), "--help".to_owned()]].concat())?;
-        quick
-            .iter()
-            .try_for_each(|example| self.broken_streams(example))?;
+        if let Some(example) = &quick {
+            let usual = self.broken_streams(example)?;
+            self.unattended(example, usual)?;
+        }
         for value in &node.values {
             self.parsing(node, value)?;
             let Some(example) = slow.as_ref().or(quick.as_ref()) else {
@@ -119,8 +127,8 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Checks that broken streams do not change the exit code, unless a successful command has lost its output.
-    fn broken_streams(&self, words: &[String]) -> io::Result<()> {
+    /// Checks that broken streams do not change the exit code, unless a successful command has lost its output. Returns the usual code.
+    fn broken_streams(&self, words: &[String]) -> io::Result<Option<i32>> {
         let usual = self.run(words)?;
         self.expect(
             usual.code.is_some_and(|code| code != 101),
@@ -144,6 +152,23 @@ impl Check<'_> {
                 &ended,
             );
         }
+        Ok(usual.code)
+    }
+
+    /// Checks that `&`, `timeout` and `nohup` do not change the exit code.
+    fn unattended(&self, words: &[String], usual: Option<i32>) -> io::Result<()> {
+        let line = words.iter().map(String::as_str);
+        let line: Vec<&str> = [self.commands.program].into_iter().chain(line).collect();
+        let mut terminal = Terminal::start(&self.trial(words)?.folder, UNATTENDED, &line)?;
+        let ended = Ended {
+            code: terminal.exit_code(),
+            stdout: Vec::new(),
+            stderr: terminal.text(),
+            has_read_all: false,
+            files: 0,
+        };
+        let expected = format!("{usual:?} in the background of a terminal, with signals ignored");
+        self.expect(ended.code == usual, words, &expected, &ended);
         Ok(())
     }
 

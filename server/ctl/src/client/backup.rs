@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use edges::output::{Destination, StagedFile};
+use edges::signals::{STOP, Signal, Signals};
 use proto::raft::maintenance_service_client::MaintenanceServiceClient;
 use proto::raft::{BackupChunk, BackupHead, BackupRequest};
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Streaming};
@@ -67,13 +67,7 @@ impl Client {
     pub(crate) async fn backup(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
         // Open before signals are caught, because opening may wait for the reader of a pipe.
         let destination = args.open()?;
-        let signals = [
-            SignalKind::interrupt(),
-            SignalKind::terminate(),
-            SignalKind::hangup(),
-        ]
-        .map(signal);
-        let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = signals else {
+        let Ok(mut signals) = Signals::listen(&STOP) else {
             return Err(CtlError::File("cannot listen for signals".to_owned()));
         };
         let done = async {
@@ -88,9 +82,11 @@ impl Client {
         // Dropping the future removes the temporary file.
         tokio::select! {
             done = done => done,
-            _ = interrupt.recv() => Err(CtlError::Incomplete(format!("interrupted; {left}"))),
-            _ = hangup.recv() => Err(CtlError::Incomplete(format!("the terminal is gone; {left}"))),
-            _ = terminate.recv() => Err(CtlError::Incomplete(format!("terminated; {left}"))),
+            signal = signals.recv() => Err(CtlError::Incomplete(match signal {
+                Signal::SIGINT => format!("interrupted; {left}"),
+                Signal::SIGHUP => format!("the terminal is gone; {left}"),
+                _ => format!("terminated; {left}"),
+            })),
         }
     }
 

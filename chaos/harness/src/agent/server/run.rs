@@ -8,13 +8,13 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use edges::signals::{STOP, Signals};
 use hosts::place::connection::AGENT_LINE;
 use hosts::place::stdio::{self, Connection};
 use loadgen::target::TemporaryFolder;
 use proxy::tunnel::{self, Duplex};
 use reports::with_causes;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -119,15 +119,9 @@ async fn run(
 
 /// Completes at the first SIGINT, SIGTERM or SIGHUP.
 fn interrupted() -> io::Result<impl Future<Output = ()>> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
+    let mut signals = Signals::listen(&STOP)?;
     Ok(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hang_up.recv() => {}
-        }
+        signals.recv().await;
     })
 }
 

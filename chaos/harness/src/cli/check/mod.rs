@@ -14,7 +14,7 @@ use checker::transactions::internal::{Loaded, load_either};
 use checker::{self, Options};
 use clap::Args;
 use edges::say;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressStyle;
 use record::{CheckName, EvidenceLevel};
 use reports::cli::run_path;
 use reports::record::{
@@ -374,7 +374,7 @@ fn write_export(history: &History, file: &Path) -> bool {
 /// Reads a history. Also returns whether the file is truncated.
 fn read_history(path: &Path, format: Option<Format>) -> Result<(Loaded, bool), LoadError> {
     // Drawn on a terminal only, and not for files that load at once.
-    let bar = ProgressBar::no_length().with_style(
+    let bar = loadgen::internal::progress_bar(None, super::BAR_HZ).with_style(
         ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}, {eta} left")
             .expect("the template is valid"),
     );

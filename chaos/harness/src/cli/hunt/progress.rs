@@ -41,7 +41,7 @@ impl Progress {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .elapsed();
-        if self.bar.is_hidden() && silence > SILENCE_MAX {
+        if !loadgen::internal::is_drawn(&self.bar) && silence > SILENCE_MAX {
             self.tell(&status);
         }
         self.bar.set_position(self.started.elapsed().as_millis() as u64);

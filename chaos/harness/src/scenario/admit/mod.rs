@@ -12,6 +12,7 @@
 
 #[cfg(test)]
 mod matrix;
+mod memory;
 mod network;
 mod refusal;
 mod site;
@@ -28,6 +29,7 @@ use crate::store::{Assumption, Capability, Store, needs_data};
 use crate::syntax::{self, Condition, Target};
 use crate::testbed::Engine;
 
+pub(crate) use memory::MemoryAllowance;
 pub(crate) use network::admit_here;
 pub(crate) use refusal::Refusal;
 pub(super) use site::Site;
@@ -312,20 +314,30 @@ impl Scenario {
     /// A scenario whose faults are drawn, with the auxiliary clients that run on this engine. Without groups and episodes, the simulator
     /// runs only those that the scenario names, so that its seeds keep their runs.
     pub(crate) fn with_clients_of(mut self, engine: Engine) -> Scenario {
-        if engine == Engine::Sim && self.workload.groups.is_empty() && self.episodes.is_empty() {
+        if !self.has_default_clients(engine) {
             self.workload.drop_default_clients();
         }
         self
     }
 
+    /// Whether the auxiliary clients run that the scenario does not name.
+    pub(super) fn has_default_clients(&self, engine: Engine) -> bool {
+        engine != Engine::Sim || !self.workload.groups.is_empty() || self.has_episodes()
+    }
+
     /// The scenario as it runs: a plain `random` is limited to what the place offers, and the rest to what the store does; the faults are
     /// drawn, and the demanded checks are on.
     pub(crate) fn for_run(&self, place: Option<&Inventory>, seed: u64) -> Scenario {
+        self.for_run_up_to(place, seed, usize::MAX)
+    }
+
+    /// Like [`for_run`](Scenario::for_run), with only the first so many random faults.
+    pub(crate) fn for_run_up_to(&self, place: Option<&Inventory>, seed: u64, faults_max: usize) -> Scenario {
         let limited = self.limited_to(Site::of(place));
         let drawn = match limited.faults {
             // The generator has to see which fields are open, and fits what it draws.
             Faults::Episodes(_) => limited.drawn(seed),
-            _ => limited.fitted().drawn(seed),
+            _ => limited.fitted().drawn_up_to(seed, faults_max),
         };
         drawn.with_demanded_checks()
     }

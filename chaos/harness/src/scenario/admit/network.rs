@@ -1,10 +1,12 @@
-//! The part of admission that depends on this machine: on the network that it gives to the nodes, and on whether it can trace them.
+//! The part of admission that depends on this machine: on the network that it gives to the nodes, on whether it can trace them, and on
+//! its memory.
 
 use std::path::Path;
 
 use hosts::place::Inventory;
 use proxy::netns::Unavailable;
 
+use super::memory::shortage;
 use super::tracing::TRACED;
 use super::{Faults, RandomKind, Refusal, Scenario, Spanned, admit, first_missing};
 use crate::store::{Capability, LocalNetwork};
@@ -38,6 +40,9 @@ pub(crate) fn admit_here(
     }
     if refusals.is_empty() && place.is_none() {
         refusals.extend(scenario.tracer_refusal(executable));
+    }
+    if refusals.is_empty() {
+        refusals.extend(shortage(scenario, engine, hosts::proc::memory::limit()).map(Refusal::Memory));
     }
     refusals
 }

@@ -7,6 +7,7 @@ use reports::count;
 use simulator::{SIMULATED_SETTINGS, SettingError};
 use tracer::TracerError;
 
+use super::memory::Shortage;
 use super::site::{Control, Site};
 use super::{Need, RunOption};
 use crate::store::{Capability, Store, needs_data};
@@ -53,6 +54,8 @@ pub(crate) enum Refusal {
     NoTracer(Need, TracerError),
     /// The simulator has no tracer.
     NoSimulatedTracer(Need),
+    /// The run would need more memory than it gets.
+    Memory(Shortage),
 }
 
 impl Refusal {
@@ -183,6 +186,7 @@ impl Refusal {
                 format!("each node needs an address of its own, but {why}"),
                 why.remedy(),
             ),
+            Refusal::Memory(shortage) => return shortage.sentences(),
             Refusal::NoTracer(need, cause) => (not_here(&need.subject, &cause.to_string()), cause.remedy()),
             Refusal::NoSimulatedTracer(need) => (
                 format!(

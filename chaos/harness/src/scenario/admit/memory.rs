@@ -1,0 +1,195 @@
+//! The part of admission that depends on memory: a run that would not fit is refused now, and not killed hours later.
+
+use std::time::Duration;
+
+use hosts::proc::memory::LimitedBy;
+use record::format;
+
+use crate::scenario::Scenario;
+use crate::scenario::memory::MemoryEstimate;
+use crate::testbed::Engine;
+
+/// Nobody watches a run of this length, and it shares its machine with whatever else the night brings.
+const LONG_RUN: Duration = Duration::from_secs(8 * 3600);
+const LONG_RUN_BYTES_MAX: u64 = 1 << 30;
+
+/// How much memory the user lets a run have.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum MemoryAllowance {
+    /// What this process can get, and for a long run at most [`LONG_RUN_BYTES_MAX`].
+    #[default]
+    Usual,
+    /// What this process can get: the run has been made before.
+    Repeated,
+    /// `--max-memory`. It may be more than the machine has, which may swap.
+    Bytes(u64),
+}
+
+/// Where a limit comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Source {
+    System(LimitedBy),
+    LongRun,
+    Flag,
+}
+
+/// A run that does not fit.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Shortage {
+    needed: MemoryEstimate,
+    length: Duration,
+    limit: u64,
+    source: Source,
+    /// The longest run in minutes, and the highest rate, with which it would fit; zero if there is none.
+    minutes_max: u64,
+    rate_max: u64,
+    /// Whether this process can get what is needed.
+    is_available: bool,
+}
+
+/// Why a run does not fit. `system` is the limit of this process.
+pub(super) fn shortage(
+    scenario: &Scenario,
+    engine: Engine,
+    system: Option<(u64, LimitedBy)>,
+) -> Option<Shortage> {
+    let (needed, length) = (scenario.memory(engine), scenario.expected_length());
+    let of_system = system.map(|(bytes, by)| (bytes, Source::System(by)));
+    let (limit, source) = match scenario.memory_allowance {
+        MemoryAllowance::Bytes(bytes) => (bytes, Source::Flag),
+        MemoryAllowance::Usual if length >= LONG_RUN => of_system
+            .filter(|(bytes, _)| *bytes < LONG_RUN_BYTES_MAX)
+            .unwrap_or((LONG_RUN_BYTES_MAX, Source::LongRun)),
+        MemoryAllowance::Usual | MemoryAllowance::Repeated => of_system?,
+    };
+    let (rate, _) = scenario.expected_rate();
+    let fits = |length, rate| scenario.memory_at(engine, length, rate) <= limit;
+    (needed.bytes > limit).then(|| Shortage {
+        needed,
+        length,
+        limit,
+        source,
+        minutes_max: highest(length.as_secs() / 60, |minutes| {
+            fits(Duration::from_secs(60 * minutes), rate)
+        }),
+        rate_max: highest(rate as u64, |rate| fits(length, rate as f64)),
+        is_available: system.is_none_or(|(bytes, _)| needed.bytes <= bytes),
+    })
+}
+
+/// A number up to `most` that fits while the next does not, or zero.
+fn highest(most: u64, fits: impl Fn(u64) -> bool) -> u64 {
+    let (mut low, mut high) = (0, most);
+    while low < high {
+        let middle = high - (high - low) / 2;
+        if fits(middle) {
+            low = middle;
+        } else {
+            high = middle - 1;
+        }
+    }
+    low
+}
+
+impl Shortage {
+    /// What is not possible, and what to do.
+    pub(super) fn sentences(&self) -> (String, String) {
+        let limit = format::bytes(self.limit);
+        let but = match self.source {
+            Source::System(LimitedBy::Machine) => format!("this machine has {limit}"),
+            Source::System(LimitedBy::ControlGroup) => format!("its cgroup allows {limit}"),
+            Source::System(LimitedBy::ResourceLimit) => format!("`ulimit` allows {limit}"),
+            Source::LongRun => format!("a run of {} or more gets {limit} by default", written(LONG_RUN)),
+            Source::Flag => format!("--max-memory allows {limit}"),
+        };
+        let (length, needed) = (written(self.length), self.needed);
+        let why = format!(
+            "a run of {length} needs {needed} for its history and the samples of its nodes, but {but}"
+        );
+        let ways = [
+            (self.minutes_max > 0).then(|| format!("shorten it (--duration {}m)", self.minutes_max)),
+            (self.rate_max > 0).then(|| format!("lower the rate (--rate {})", self.rate_max)),
+            Some("make many short runs (`chaos hunt`, or --repeat)".to_owned()),
+        ];
+        let ways: Vec<String> = ways.into_iter().flatten().collect();
+        let flag = format!("--max-memory {}GiB", needed.bytes.div_ceil(1 << 30));
+        let last = if self.is_available {
+            format!("raise the limit ({flag})")
+        } else {
+            format!("try it although this process cannot get so much ({flag})")
+        };
+        (why, format!("{}, or {last}", ways.join(", ")))
+    }
+}
+
+/// A length as `--duration` takes it.
+fn written(length: Duration) -> String {
+    match length.as_secs() {
+        seconds if seconds.is_multiple_of(3600) && seconds > 0 => format!("{}h", seconds / 3600),
+        seconds if seconds.is_multiple_of(60) && seconds > 0 => format!("{}m", seconds / 60),
+        seconds => format!("{seconds}s"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+    const LARGE_MACHINE: Option<(u64, LimitedBy)> = Some((256 * GIB, LimitedBy::Machine));
+
+    fn scenario(duration: &str, rest: &str) -> Scenario {
+        let text = format!("name: a\nduration: {duration}\n{rest}\n");
+        Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    #[test]
+    fn the_lowest_limit_applies_unless_the_user_sets_one() {
+        use MemoryAllowance::{Bytes, Repeated, Usual};
+        let (small, by_group) = (
+            Some((GIB / 2, LimitedBy::ControlGroup)),
+            Source::System(LimitedBy::ControlGroup),
+        );
+        for (duration, allowance, system, expected) in [
+            ("8h", Usual, LARGE_MACHINE, Some(Source::LongRun)),
+            ("8h", Usual, None, Some(Source::LongRun)),
+            ("8h", Usual, small, Some(by_group)),
+            ("8h", Repeated, LARGE_MACHINE, None),
+            ("8h", Bytes(100 * GIB), small, None),
+            ("7h", Usual, LARGE_MACHINE, None),
+            ("1h", Usual, small, Some(by_group)),
+            ("1h", Bytes(GIB / 2), LARGE_MACHINE, Some(Source::Flag)),
+            ("1m", Usual, small, None),
+        ] {
+            let mut scenario = scenario(duration, "faults: random");
+            scenario.memory_allowance = allowance;
+            let found = shortage(&scenario, Engine::Process, system).map(|shortage| shortage.source);
+            assert_eq!(found, expected, "{duration}, {allowance:?}, {system:?}");
+        }
+    }
+
+    #[test]
+    fn what_a_refusal_advises_is_admitted() {
+        let refused = |minutes: u64, rate: u64| {
+            let mut scenario = scenario(&format!("{minutes}m"), &format!("workload: {{ rate: {rate}/s }}"));
+            scenario.memory_allowance = MemoryAllowance::Bytes(GIB);
+            shortage(&scenario, Engine::Sim, LARGE_MACHINE)
+        };
+        let first = refused(60, 2000).unwrap();
+        let (minutes, rate) = (first.minutes_max, first.rate_max);
+        assert_eq!((refused(minutes, 2000), refused(60, rate)), (None, None));
+        assert!(refused(minutes + 1, 2000).is_some() && refused(60, rate + 1).is_some());
+    }
+
+    /// The runs of a long hunt have a long `duration`.
+    #[test]
+    fn a_load_that_ends_with_its_episodes_is_short_whatever_its_duration() {
+        let episodes = "episodes: [{ name: a, times: 20, steps: [{ kill: { target: leader, for: 2T } }] }]";
+        let refused = |rest: &str| shortage(&scenario("24h", rest), Engine::Process, LARGE_MACHINE).is_some();
+        assert!(!refused(episodes));
+        assert!(refused(&format!("{episodes}\nfaults: random")));
+        assert!(refused("faults: { episodes: 1 }") && refused("workload: { closed: true }"));
+    }
+}
