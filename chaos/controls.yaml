@@ -298,10 +298,14 @@ stores:
       - scenarios: [old-backup]
         verdicts: [inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive]
         reason: The restored node is the only master. Without indexes, nothing shows what a restore has taken.
-      - scenarios: [disk-errors, disk-full]
+      - scenarios: [disk-errors]
         versions: 2.6.0
-        verdicts: [pass, 'violation forbidden(not-linearizable) linearizable=violation online=violation?']
+        verdicts: [pass, &dirty-read 'violation forbidden(not-linearizable) linearizable=violation online=violation?']
         reason: A change is read before it is in the log, and rolled back if that write fails. The store file allows no such dirty read.
+      - scenarios: [disk-full]
+        versions: 2.6.0
+        verdicts: [pass, *dirty-read, inconclusive faults_effective=inconclusive]
+        reason: The same dirty read. And a master whose disk is full sends its replicas nothing, so their full disks may fail no write.
       - scenarios: [flapping-leader]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: The end of a partition closes its connections. If they are not open again during the next, that has nothing to drop.

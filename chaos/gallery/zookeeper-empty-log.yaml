@@ -3,7 +3,8 @@
 name: zookeeper-empty-log
 about: A follower is killed just after it has created a log file.
 
-cluster: { target: zookeeper, with: { snapCount: 200, preAllocSize: 1024 } }
+# Without `sync`, a read may be stale as well.
+cluster: { target: zookeeper, with: { snapCount: 200, preAllocSize: 1024, sync: quorum } }
 
 workload: { mix: { put: 9, get: 1 }, fresh_keys: 50%, rate: 150/s }
 

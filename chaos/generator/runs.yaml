@@ -1,4 +1,4 @@
-# What `faults: { episodes: 1 }` draws once for a run. docs/episodes.md explains the choices.
+# What the generator of episodes draws once for a run. docs/episodes.md explains the choices.
 
 sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 1, 2, 4, 7]
 
@@ -6,7 +6,7 @@ sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 1, 2, 4, 7]
 patterns: 10
 faults: 4
 
-# Every sixth episode is one of these. Each node in turn is needed, has to catch up and votes.
+# Every sixth episode is one of these. In a rotation, each node in turn is needed, has to catch up and votes.
 every: 6
 regular:
   - name: rotation
@@ -16,6 +16,13 @@ regular:
       - partition: { id: second, target: b, mode: drop|refuse, after: first, for: 0.3T, hold: true }
       - partition: { id: third, target: old, mode: drop|refuse, after: second, for: 0.3T, hold: true }
       - partition|partition|kill: { target: a|b|leader, after: third, for: 0.3T, hold: true }
+  # Only in the runs that restore a node.
+  - name: restored
+    since: 2
+    steps:
+      - backup-restore: { id: back, target: d, for: 1T..4T }
+      - one-of: [~, snapshot: { target: d|all, during: back }]
+      - one-of: [~, transfer: { target: d, after: back, offset: 0.1T..2T }]
 
 # In per cent of the episodes: those that are free, patterns with a further free step, and those that do not wait for the cluster.
 free: 45
@@ -53,6 +60,26 @@ loads:
       - { mix: { put: 1 }, keys: fresh, clients: 8, rate: 4/s..10/s, timeout: 2T }
       - { at: leader, mix: { put: 2, cas: 1, get: 2 }, keys: hot, clients: 4, rate: 3/s..10/s, timeout: 2T }
     value_size: 100..8000
+  # Clients that give up before most answers, and clients that outwait most faults.
+  - since: 2
+    weight: 2
+    groups:
+      - *readers
+      - { at: any, mix: { put: 2, cas: 1, get: 1 }, keys: fresh, clients: 8, rate: 20/s..50/s, timeout: 0.02T..0.3T }
+      - { mix: { put: 2, cas: 1, get: 3 }, keys: 8, clients: 8, rate: 10/s..30/s, timeout: 4T..10T }
+      - *writers
+    value_size: 32..1000
+
+# Other shapes of the load, for the `load` of an episode. A size is lowered to the store's `value_size_max`.
+shapes:
+  # Only reads, for long enough that a node which needs a write to go on misses its deadline.
+  - { since: 2, weight: 2, writes: 0, before: 0.5T..30T, after: -|0.5T..4T }
+  - { since: 2, weight: 2, writes: 0, before: -|0.05T..1T, after: 2T..30T }
+  - { since: 2, writes: 0, reads: 0, before: 2T..30T }
+  - { since: 2, writes: { one-of: [0.01, 0.03, 0.1] }, before: 0.5T..4T, after: -|1T..4T }
+  - { since: 2, weight: 2, writes: 2..6, reads: -|-|2..4, before: -|0.2T..1T }
+  - { since: 2, reads: 3..8, before: -|0.2T..1T }
+  - { since: 2, weight: 3, value_size: 1048576|10000..1000000, values: 1|1|2|3, before: -|0.02T..1T }
 
 # Clients beside the load, where the store has them.
 auxiliary: { watches: 0|1|1|2, scans: 0|1, sessions: 0|1|1|2 }
@@ -66,3 +93,12 @@ backgrounds:
   - steps:
       - &disks { disk: { target: all|all|random, effect: slow, delay: 0.01T..0.06T } }
   - steps: [*links, *disks]
+
+# The fields that have other values from some version on. `permuted` and `shaped` are in per cent of the episodes: the patterns whose roles
+# are permuted, and the episodes with one of the shapes.
+versions:
+  2:
+    sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 4, 4, 2, 2, 1, 7, 7]
+    auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|0|1|1|2 }
+    permuted: 25
+    shaped: 25

@@ -12,7 +12,7 @@ Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets 
 ";
 
 /// The definitions that are parts of a scenario, in the order of the page.
-const PARTS: [&str; 10] = [
+const PARTS: [&str; 11] = [
     "Cluster",
     "Workload",
     "Group",
@@ -22,6 +22,7 @@ const PARTS: [&str; 10] = [
     "Checks",
     "LatencyLimits",
     "Episode",
+    "Load",
     "FileEvent",
 ];
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use checker::IndexOrder;
 use engine::auxiliary::AuxiliaryConfig;
-use engine::groups::Group;
+use engine::groups::{Group, ShapeControl};
 use engine::run::LoadConfig;
 use record::percentiles::Latencies;
 use record::sample_log::SampleLog;
@@ -44,6 +44,8 @@ pub struct Setup {
     pub load: LoadConfig,
     /// The groups of clients, if any.
     pub groups: Vec<Group>,
+    /// Changes the shape of their load while it runs.
+    pub shape: ShapeControl,
     /// After the load of groups, every key is read at each node too.
     pub reads_at_every_node: bool,
     /// The watches, scans and sessions beside the load.
@@ -134,7 +136,7 @@ impl Simulation {
         let auxiliary = Auxiliary::new(&setup.auxiliary, &setup.nodes);
         let mut world = World::new(
             setup.settings.as_ref(),
-            Clients::new(&setup.load, &setup.groups, setup.nodes, setup.stale_reads),
+            Clients::new(&setup.load, &setup.groups, setup.nodes, setup.stale_reads).shaped_by(setup.shape),
             auxiliary,
             setup.samples,
             setup.checks_index_order.then(IndexOrder::default),

@@ -92,7 +92,7 @@ impl Prober<'_> {
         let has = |kinds: &[Operation]| kinds.iter().any(|kind| operations.contains(kind));
         let key = Arc::clone(&self.key);
         let bytes = self.workload.config().value_size.largest();
-        let value = self.workload.value_of_size(&key, bytes);
+        let value = self.workload.value_of_size(0, &key, bytes);
         let puts = has(&[Put, Insert, Rmw]) || (has(&[Cas]) && !self.client.target().can_create());
         let put = Call::Put {
             key: Arc::clone(&key),
@@ -132,7 +132,7 @@ impl Prober<'_> {
 
     /// Whether a write succeeds with a small value. Some stores close the connection on a large value, without an error message.
     async fn accepts_small(&mut self, mut call: Call) -> bool {
-        let small = self.workload.value_of_size(&self.key, SMALL_VALUE_BYTES);
+        let small = self.workload.value_of_size(0, &self.key, SMALL_VALUE_BYTES);
         match &mut call {
             Call::Put { value, .. } => *value = small,
             Call::Cas { expected, value, .. } => {

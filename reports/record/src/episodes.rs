@@ -33,6 +33,26 @@ pub struct EpisodeRun {
     pub roles: BTreeMap<String, Vec<String>>,
     /// The steps that began or were skipped, in order of time.
     pub steps: Vec<StepRun>,
+    /// How the load differed from its usual shape around the steps, if it did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load: Option<LoadChange>,
+}
+
+/// A period in which the load had another shape.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoadChange {
+    /// Description: `no writes`, `reads × 5`.
+    pub label: String,
+    /// When the shape changed.
+    pub from: Nanos,
+    /// When the load got its usual shape back; absent if the run ended first.
+    pub until: Option<Nanos>,
+    /// The reads that began meanwhile.
+    pub reads: u64,
+    /// The writes that began meanwhile.
+    pub writes: u64,
+    /// The large values among them that no node refused.
+    pub large_values: u32,
 }
 
 /// One execution of a step.

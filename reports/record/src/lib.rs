@@ -10,6 +10,7 @@
 //! This crate has no network access and no async code.
 
 mod causes;
+mod cells;
 mod check_name;
 #[cfg(feature = "runs")]
 mod compat;
@@ -38,10 +39,11 @@ pub mod transaction;
 mod verdict;
 
 pub use causes::with_causes;
+pub use cells::{Cell, CellRow, Cells, TargetRole};
 pub use check_name::CheckName;
 pub use edges::output::OutputFile;
 pub use edges::text_file;
-pub use episodes::{EpisodeRun, Episodes, ServiceWait, StepRun};
+pub use episodes::{EpisodeRun, Episodes, LoadChange, ServiceWait, StepRun};
 pub use error_counts::ErrorCounts;
 pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, NO_LENGTH, Value};

@@ -36,7 +36,7 @@ pub(super) struct Figure {
 
 /// Data of a chart. Every row has a time range.
 pub(super) struct Table {
-    pub(super) head: Vec<Column>,
+    pub(super) head: Vec<Column<'static>>,
     pub(super) rows: Vec<Row>,
     /// Note on omitted data.
     pub(super) left_out: Option<String>,
@@ -44,16 +44,16 @@ pub(super) struct Table {
 
 /// Heading and alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Column {
+pub(super) enum Column<'a> {
     /// Left-aligned, may wrap.
-    Text(&'static str),
+    Text(&'a str),
     /// Right-aligned, never wraps.
-    Number(&'static str),
+    Number(&'a str),
     /// A number that is a percentile of several intervals: the highest of their values.
-    Highest(&'static str),
+    Highest(&'a str),
 }
 
-impl Column {
+impl Column<'_> {
     pub(super) fn name(self) -> String {
         match self {
             Column::Text(name) | Column::Number(name) => name.to_owned(),

@@ -1,7 +1,7 @@
 //! The episodes of a run, with the nodes in their roles and their steps.
 
 use maud::{Markup, html};
-use record::{EpisodeRun, Episodes, FaultWindow, ServiceWait, StepRun, format};
+use record::{EpisodeRun, Episodes, FaultWindow, LoadChange, ServiceWait, StepRun, format};
 
 use super::chart::{
     self,
@@ -53,7 +53,10 @@ fn row(number: usize, run: &EpisodeRun, faults: &[FaultWindow]) -> Markup {
                     div { (role) ": " @if nodes.is_empty() { "no node" } @else { (nodes.join(", ")) } }
                 }
             }
-            td.text { (steps(&run.steps, faults)) }
+            td.text {
+                @if let Some(change) = &run.load { div { (load(change)) } }
+                (steps(&run.steps, faults))
+            }
         }
     }
 }
@@ -66,6 +69,22 @@ fn steps(steps: &[StepRun], faults: &[FaultWindow]) -> Markup {
             }
         }
     }
+}
+
+fn load(change: &LoadChange) -> String {
+    let start = format!("load: {}, from {}", change.label, format::timestamp(change.from));
+    let Some(until) = change.until.map(format::timestamp) else {
+        return start + " until the run ended";
+    };
+    let (reads, writes) = (
+        format::plural(change.reads, "read"),
+        format::plural(change.writes, "write"),
+    );
+    let large = match change.large_values {
+        0 => String::new(),
+        values => format!(", with {}", format::plural(values.into(), "large value")),
+    };
+    format!("{start} to {until} ({reads} and {writes} began{large})")
 }
 
 fn given_up(wait: &ServiceWait) -> String {

@@ -83,6 +83,7 @@ pub(crate) fn hunt_page(hunt: &Hunt, links: &Links<'_>) -> String {
         }
         @if hunt.is_merged() { (shards(&hunt.shards)) }
         (situations(hunt))
+        @if let Some(gaps) = super::gaps::section(&hunt.counts) { (gaps) }
         @if !hunt.counts.crash_points.is_empty() { (crash_points(hunt)) }
         @if !hunt.runs.is_empty() { (runs(hunt, links)) }
         section #command {
@@ -309,6 +310,9 @@ mod tests {
             "never reached",
             "etcd cannot skew clocks",
             "leaves out 2 later runs",
+            "1 of 2 cells were reached",
+            "kill of a follower",
+            "damaged &lt;files&gt;",
         ] {
             assert!(page.contains(text), "{text}");
         }

@@ -50,7 +50,7 @@ impl Slots {
     }
 
     /// The label of a latency statistic.
-    fn label(&self, statistic: &Statistic, point: Point) -> Column {
+    fn label(&self, statistic: &Statistic, point: Point) -> Column<'static> {
         match point {
             Point::Percentile(_) if self.merged > 1 => Column::Highest(statistic.label),
             _ => Column::Number(statistic.label),

@@ -13,6 +13,7 @@ mod episodes;
 mod explanation;
 mod fault_lane;
 mod gallery;
+mod gaps;
 mod heat;
 mod hunt;
 mod index;

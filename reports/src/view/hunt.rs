@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use record::{
-    Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
+    CellRow, Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
 };
 
 use super::headline::Headline;
@@ -214,6 +214,24 @@ pub(crate) fn situations(hunt: &Hunt) -> String {
     format!("{reached} of {}", reached + hunt.counts.missed().count())
 }
 
+/// `412 of 2,030`: the reached cells, out of all.
+pub(crate) fn cells(rows: &[CellRow<'_>]) -> String {
+    let reached: usize = rows.iter().map(|row| row.reached).sum();
+    let all = reached + rows.iter().map(|row| row.empty.len()).sum::<usize>();
+    format!(
+        "{} of {}",
+        format::grouped(reached as u64),
+        format::grouped(all as u64)
+    )
+}
+
+/// The faults and roles that were drawn, and reached in no cluster.
+pub(crate) fn never_hit(rows: &[CellRow<'_>]) -> Vec<String> {
+    let groups = rows.chunk_by(|one, other| (one.fault, one.role) == (other.fault, other.role));
+    let never = groups.filter(|same| same.iter().all(|row| row.reached == 0));
+    never.map(|same| same[0].to_string()).collect()
+}
+
 /// A hunt with a find of each kind, and a situation of each kind.
 #[cfg(test)]
 pub(crate) fn example() -> Hunt {
@@ -225,6 +243,15 @@ pub(crate) fn example() -> Hunt {
         count,
         runs: count.min(1),
         unreachable: unreachable.map(str::to_owned),
+    };
+    let cell = |role, count| {
+        let cell = record::Cell {
+            fault: "kill".to_owned(),
+            role,
+            nodes: 3,
+            in_force: None,
+        };
+        (cell, count)
     };
     let find = Find {
         outcome: Outcome::Violation,
@@ -285,6 +312,18 @@ pub(crate) fn example() -> Hunt {
                 situation("missed", 0, None),
                 situation("impossible", 0, Some("etcd cannot skew clocks")),
             ],
+            cells: record::Cells(
+                [
+                    cell(record::TargetRole::Leader, 2),
+                    cell(record::TargetRole::Follower, 0),
+                ]
+                .into(),
+            ),
+            exclusions: [(
+                "damaged <files>".to_owned(),
+                "it need not survive them".to_owned(),
+            )]
+            .into(),
             ..HuntCounts::default()
         },
         runs: vec![HuntRun {

@@ -7,6 +7,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use engine::groups::ShapeControl;
 use loadgen::RunClock;
 use record::sample_log::SampleLog;
 use record::{Nanos, NodeSample, Role};
@@ -29,6 +30,7 @@ type Observers = Vec<Option<Box<dyn Observer>>>;
 pub struct Monitor {
     log: SampleLog,
     events: ClusterEvents,
+    load_shape: ShapeControl,
     /// The clock that timestamps the samples; `None` where time is virtual.
     clock: Option<RunClock>,
     /// New observers for nodes that have moved, to use from the next poll on.
@@ -82,9 +84,15 @@ impl Monitor {
         Monitor {
             log: SampleLog::new(nodes, Box::new(on_sample)),
             events,
+            load_shape: ShapeControl::default(),
             clock: None,
             new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),
         }
+    }
+
+    /// Changes the shape of the run's load.
+    pub(crate) fn load_shape(&self) -> &ShapeControl {
+        &self.load_shape
     }
 
     /// Where the samples are kept.

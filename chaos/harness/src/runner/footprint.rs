@@ -38,10 +38,15 @@ impl WriteVolume {
         let with_value = per_second(|mix| mix.put) + per_second(|mix| mix.cas);
         let writing = with_value + per_second(|mix| mix.delete);
         let share_with_value = if writing > 0.0 { with_value / writing } else { 0.0 };
+        let (seconds, large_bytes) = (
+            scenario.duration.0.as_secs_f64() + scenario.burst_seconds(),
+            scenario.large_bytes(),
+        );
+        let writes = (writing * seconds).round() as u64;
         WriteVolume {
-            writes: (!is_closed || writing == 0.0)
-                .then(|| (writing * scenario.duration.0.as_secs_f64()).round() as u64),
+            writes: (!is_closed || writing == 0.0).then_some(writes),
             bytes_each: (f64::from(workload.value_size.value) * share_with_value).round() as u64
+                + large_bytes.div_ceil(writes.max(1))
                 + WRITE_OVERHEAD_BYTES,
         }
     }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::{Scenario, Spanned};
-use crate::fault::episode::{EpisodePlan, Step};
+use crate::fault::episode::{EpisodePlan, Load, Step};
 use crate::fault::{NodeEffects, Obligations, Tolerance};
 use crate::store::{Assumption, Store};
+use crate::syntax::Time;
 
 /// Stands in for `T` in the defaults of a scenario that has none, and needs none.
 const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
@@ -85,6 +86,30 @@ impl Scenario {
         self.background.iter().chain(in_episodes)
     }
 
+    /// The shapes that episodes give the load.
+    pub(crate) fn loads(&self) -> impl Iterator<Item = &Load> {
+        self.episodes.iter().filter_map(|episode| episode.load.as_deref())
+    }
+
+    /// The time in which the usual load starts as many operations as the bursts of all episodes add, at most.
+    pub(crate) fn burst_seconds(&self) -> f64 {
+        let bursts = self.episodes.iter().filter_map(|episode| {
+            let shape = episode.load?.shape();
+            let length = episode.longest(self.failover_time_or_nominal()) * episode.repetitions();
+            Some((shape.writes.max(shape.reads) - 1.0).max(0.0) * length.as_secs_f64())
+        });
+        bursts.sum()
+    }
+
+    /// The bytes of the large values of all episodes.
+    pub(crate) fn large_bytes(&self) -> u64 {
+        let bytes = self.episodes.iter().filter_map(|episode| {
+            let shape = episode.load?.shape();
+            Some(u64::from(episode.repetitions()) * u64::from(shape.large_values) * shape.large_size as u64)
+        });
+        bytes.sum()
+    }
+
     /// Whether any fault, listed or in a step, has such effects. Random faults have to be drawn.
     pub(crate) fn has_fault(&self, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
         let listed = self.faults.iter().map(|fault| fault.kind.node_effects());
@@ -96,7 +121,8 @@ impl Scenario {
     pub(crate) fn lacks_failover_time(&self) -> bool {
         let mut timeouts = self.workload.groups.iter().filter_map(|group| group.timeout);
         let is_used = timeouts.any(|timeout| timeout.is_relative())
-            || self.steps().any(|step| step.uses_failover_time());
+            || self.steps().any(|step| step.uses_failover_time())
+            || self.loads().flat_map(Load::times).any(Time::is_relative);
         is_used && self.failover_time.is_none()
     }
 

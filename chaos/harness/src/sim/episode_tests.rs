@@ -37,6 +37,40 @@ fn the_correct_store_passes_and_the_load_ends_with_the_episodes() {
     assert_eq!(run.trace, simulated(&scenario, seed).trace);
 }
 
+/// The idle time is longer than every deadline, and the crash leaves the writes from before it unanswered.
+#[test]
+fn a_store_that_nobody_writes_to_is_not_accused_and_gets_its_writes_back() {
+    let mut scenario = scenario(
+        "- { name: idle, load: { writes: 0, after: 25T }, steps: [kill: { target: leader, for: 1T }] }\n\
+         - { name: large, load: { value_size: 1048576, values: 2 }, steps: [pause: { target: follower, for: 2T }] }\n",
+    );
+    scenario.workload.sessions.value = 0;
+    let seed = testkit::seed_or(1);
+    let verdict = simulated(&scenario, seed).verdict;
+    assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
+    let (record, _) = Run::new(
+        &scenario,
+        seed,
+        StopConditions::of(&Demands::default(), true),
+        None,
+    )
+    .finish();
+    let changes: Vec<_> = record.episodes.runs.iter().flat_map(|run| &run.load).collect();
+    let [idle, large] = changes[..] else {
+        panic!("{changes:#?}")
+    };
+    assert!(
+        idle.writes == 0 && idle.reads > 100 && large.large_values == 2,
+        "{changes:#?}"
+    );
+    let writes = record
+        .events
+        .iter()
+        .filter(|event| event.kind == record::EventKind::Invoke && event.f != record::Function::Read);
+    let meanwhile = writes.filter(|write| write.time > idle.from + 100 && Some(write.time) < idle.until);
+    assert_eq!(meanwhile.count(), 0);
+}
+
 #[test]
 fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
     plant_here(&[Mutant::M37]);

@@ -263,6 +263,7 @@ impl Run {
             settings: scenario.simulated_settings().expect("the scenario was admitted"),
             load: scenario.load_config(seed),
             groups: scenario.client_groups(),
+            shape: monitor.load_shape().clone(),
             reads_at_every_node: scenario.checks.converges != Within::Off,
             auxiliary: AuxiliaryConfig {
                 watches: scenario.workload.watches.value,

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, Verdict};
+use record::{
+    Cell, Cells, CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, TargetRole, Verdict,
+};
 
 use super::RunRecord;
 use crate::analysis::history::shown_at;
 use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use crate::fault::PlannedFault;
 use crate::scenario::Scenario;
+use crate::store::Capability;
 use crate::syntax::FileEvent;
 
 /// A wait for a recovery is worth shortening if it has lasted this long, and this many times `T`.
@@ -26,6 +29,7 @@ pub(crate) struct Exploration {
     /// The length of the load.
     pub(crate) load: Duration,
     pub(crate) situations: Reached,
+    pub(crate) cells: Cells,
     /// See [`suspect`].
     pub(crate) suspect: Option<usize>,
     /// For how long the run waited in vain for a recovery, if that was long.
@@ -51,14 +55,16 @@ impl Exploration {
         let faults: Vec<NodeFault<'_>> = faults
             .flat_map(|(window, fault)| node_faults(&nodes, window, fault))
             .collect();
-        let reached = situations::reached(Observed {
+        let observed = Observed {
             nodes: &nodes,
             events: &record.events,
             faults: &faults,
             samples: &record.samples,
             failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
-        });
+        };
+        let reached = situations::reached(observed);
         Exploration {
+            cells: cells(scenario, record, observed),
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,
             acknowledged: record.load.load.counts.ok,
@@ -79,6 +85,43 @@ impl Exploration {
             ),
         }
     }
+}
+
+/// The cells that the steps of the episodes have reached, and with a count of 0, those that the steps of the scenario could have.
+fn cells(scenario: &Scenario, record: &RunRecord, observed: Observed<'_>) -> Cells {
+    let store = &scenario.cluster.target;
+    let has_roles = store.offers(Capability::Leader) && !store.has_shards();
+    let steps = record.episodes.runs.iter().flat_map(|run| &run.steps);
+    let windows = steps.filter_map(|step| record.windows.get(step.fault));
+    let effective: Vec<&FaultWindow> = windows.filter(|window| has_taken_effect(window)).collect();
+    let samples = if has_roles { observed.samples } else { &[] };
+    let mut cells = situations::cells(Observed { samples, ..observed }, &effective);
+    let nodes = observed.nodes.len() as u32;
+    for step in scenario.episodes.iter().flat_map(|episode| &episode.steps) {
+        let roles: &[TargetRole] = match (step.kind.has_target(), has_roles) {
+            (false, _) => &[TargetRole::None],
+            (true, false) => &[TargetRole::Unknown],
+            (true, true) if nodes == 1 => &[TargetRole::Leader],
+            // The leader cannot take over from itself.
+            (true, true) if step.kind.capabilities() == [Capability::Transfers] => &[TargetRole::Follower],
+            (true, true) => &[TargetRole::Leader, TargetRole::Follower],
+        };
+        for &role in roles {
+            let cell = Cell {
+                fault: step.kind.name().to_owned(),
+                role,
+                nodes,
+                in_force: None,
+            };
+            cells.0.entry(cell).or_default();
+        }
+    }
+    cells
+}
+
+/// Whether a fault was injected, and has not been shown to have had no effect.
+fn has_taken_effect(window: &FaultWindow) -> bool {
+    window.injected.is_some() && window.evidence.iter().all(|one| one.effective || one.neutral)
 }
 
 fn file_events(scenario: &Scenario, record: &RunRecord) -> Vec<(FileEvent, bool)> {
@@ -117,9 +160,8 @@ fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
 
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
 fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &PlannedFault) -> Vec<NodeFault<'a>> {
-    let is_refuted = window.evidence.iter().any(|one| !one.effective && !one.neutral);
     let effect = fault.kind.contribution();
-    let Some(effect) = effect.filter(|_| window.injected.is_some() && !is_refuted) else {
+    let Some(effect) = effect.filter(|_| has_taken_effect(window)) else {
         return Vec::new();
     };
     let targets: BTreeSet<&String> = window.targets.iter().collect();
@@ -197,6 +239,7 @@ mod tests {
             ended: Some(ended),
             roles: Default::default(),
             steps: Vec::new(),
+            load: None,
         };
         let operation = |&(f, from, until): &(Function, Nanos, Nanos)| {
             let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::Absent, time);

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use record::Load;
+use engine::groups::Shape;
 use record::effects::FaultEffect;
+use record::{Load, Nanos};
 
 use super::{LoadPeriod, RunRecord};
+use crate::analysis::Period;
 use crate::fault::FaultRunner;
 use crate::fault::episode::Series;
 use crate::scenario::Scenario;
@@ -13,6 +15,18 @@ use crate::store::Settings;
 use crate::testbed::RunErrors;
 
 impl RunRecord {
+    /// The periods in which episodes gave the load such a shape.
+    pub(super) fn load_changes(&self, scenario: &Scenario, is_meant: impl Fn(&Shape) -> bool) -> Vec<Period> {
+        let changes = self.episodes.runs.iter().filter_map(|run| {
+            let (change, load) = run.load.as_ref().zip(scenario.episodes.get(run.index)?.load)?;
+            is_meant(&load.shape()).then(|| Period {
+                from: change.from,
+                until: change.until.unwrap_or(Nanos::MAX),
+            })
+        });
+        changes.collect()
+    }
+
     /// The record of a load and of its faults. The engine adds what it has observed.
     pub(crate) fn after_load(load: LoadPeriod, faults: FaultRunner) -> RunRecord {
         let mut injector = faults.injector;

@@ -126,7 +126,7 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
             silent.join(" and ")
         ));
     }
-    let without_writes = without_writes(record, writes);
+    let without_writes = without_writes(scenario, record, writes);
     if !without_writes.is_empty() {
         return inconclusive(format!(
             "no write was attempted during {}; raise the `rate` of writes or the fault's `for`",
@@ -150,7 +150,10 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
 }
 
 /// The faults during which no client had a pending write, so that none could notice them.
-fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
+fn without_writes(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Vec<String> {
+    // An episode may have a fault hit an idle store on purpose. The writes after it show the effect.
+    let idle = record.load_changes(scenario, |shape| shape.writes < 1.0);
+    let is_idle = |at: Nanos| idle.iter().any(|idle| (idle.from..=idle.until).contains(&at));
     let faults = record.windows.iter().zip(&record.plan);
     let without_writes = faults.filter(|(window, fault)| {
         let until = if fault.length.is_zero() {
@@ -165,7 +168,9 @@ fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
             window.healed.unwrap_or(Nanos::MAX)
         };
         let write_at = writes.first_pending_from(window.injecting);
-        window.injected.is_some() && write_at.is_none_or(|write_at| write_at > until)
+        window.injected.is_some()
+            && !is_idle(window.injecting)
+            && write_at.is_none_or(|write_at| write_at > until)
     });
     without_writes.map(|(window, _)| window.label.clone()).collect()
 }

@@ -1,6 +1,6 @@
 //! The operations of groups of clients. [`engine::groups`] decides everything about them, as it does in real runs.
 
-use engine::groups::Next;
+use engine::groups::{Next, ShapeControl};
 use record::Nanos;
 use stores::outcome::{Disposition, Failure, Outcome};
 
@@ -8,6 +8,14 @@ use super::in_flight::Route;
 use super::{ClientAction, Clients, Ticket};
 
 impl Clients {
+    /// The clients whose groups change their shape through `control`.
+    pub(crate) fn shaped_by(self, control: ShapeControl) -> Clients {
+        Clients {
+            groups: self.groups.map(|groups| groups.shaped_by(control)),
+            ..self
+        }
+    }
+
     pub(crate) fn has_groups(&self) -> bool {
         self.groups.is_some()
     }

@@ -10,8 +10,10 @@
 //!   that is only overloaded recovers.
 //! - A pool that is pinned to a node follows no redirect. It backs off while the node refuses it.
 //! - A node that does not answer keeps getting new reads, so that recent ones wait there when it resumes.
+//! - The caller may change the [`Shape`] of the load at any time.
 
 mod pool;
+mod shape;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +26,7 @@ use stores::outcome::{Answer, Disposition};
 use stores::target::Target;
 
 use self::pool::Pool;
+pub use self::shape::{Shape, ShapeControl, ShapeCounts};
 use crate::KnownKeys;
 use crate::clock::nanos;
 use crate::workload::{Mix, Workload, mix_bits};
@@ -101,6 +104,7 @@ pub struct Started {
     is_last_attempt: bool,
     /// Whether this is an extra read, which occupies no client of the pool.
     is_extra: bool,
+    has_large_value: bool,
 }
 
 impl Started {
@@ -145,6 +149,7 @@ pub struct Groups {
     read_timeout: Nanos,
     /// Whether a node that refuses one key may serve another.
     has_shards: bool,
+    control: ShapeControl,
     seed: u64,
 }
 
@@ -164,6 +169,7 @@ impl Groups {
             next_number: 0,
             acknowledged: now,
             has_shards: false,
+            control: ShapeControl::default(),
             read_timeout: readers.map(|group| nanos(group.timeout)).max().unwrap_or(0),
             seed,
         };
@@ -185,6 +191,11 @@ impl Groups {
             has_shards: target.has_shards(),
             ..self
         }
+    }
+
+    /// The groups whose shape is changed through `control`.
+    pub fn shaped_by(self, control: ShapeControl) -> Groups {
+        Groups { control, ..self }
     }
 
     fn add_pool(&mut self, group: usize, node: usize, now: Nanos) {
@@ -267,7 +278,7 @@ impl Groups {
             .map(|pool| pool.rate_halvings(now, self.read_timeout));
         let halvings = halvings.max().unwrap_or(0);
         let pool = &mut self.pools[index];
-        let operation = pool.arrive(now, self.acknowledged, halvings)?;
+        let operation = pool.arrive(now, self.acknowledged, halvings, &self.control.shape())?;
         let key = match pool.group.keys {
             Keys::Shared(count) => pool.below(count),
             Keys::Fresh if operation.is_write() => {
@@ -290,6 +301,7 @@ impl Groups {
         if pool.group.at == At::Any || !self.nodes.contains(&pool.node) && !pool.is_pinned() {
             pool.node = following(&self.nodes, pool.node);
         }
+        let large_size = self.control.start(operation);
         let started = Started {
             node: pool.node,
             deadline: now + nanos(pool.group.timeout),
@@ -300,9 +312,15 @@ impl Groups {
             retries: 0,
             is_last_attempt: false,
             is_extra: pool.occupy(operation, now),
+            has_large_value: large_size.is_some(),
         };
         self.next_number += 1;
-        Some((started, self.known.call(workload, operation, started.number, key)))
+        let mut call = self.known.call(workload, operation, started.number, key);
+        if let (Call::Put { key, value } | Call::Cas { key, value, .. }, Some(size)) = (&mut call, large_size)
+        {
+            *value = workload.value_of_size(started.number, key, size);
+        }
+        Some((started, call))
     }
 
     /// Ends an operation with its answer.
@@ -376,6 +394,9 @@ impl Groups {
             return Next::Retry(pause);
         }
         pool.release(started);
+        if started.has_large_value && is_repeatable {
+            self.control.refused();
+        }
         if error == Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
             // The client has waited long enough, and needs no pause.
             pool.timed_out(started, now);

@@ -2,7 +2,7 @@
 
 use record::{Nanos, Operation};
 
-use super::{At, Group, Started};
+use super::{At, Group, Shape, Started};
 use crate::clock::nanos;
 use crate::workload::{below, mix_bits};
 
@@ -81,7 +81,7 @@ impl Pool {
             backoffs: backoffs.map(|is_in_mix| is_in_mix.then(Backoff::default)),
             random: seed,
         };
-        pool.draw_arrival(now, 0);
+        pool.draw_arrival(now, 0, 1.0);
         pool
     }
 
@@ -142,7 +142,13 @@ impl Pool {
 
     /// Draws the operation to start when the pool is due. After `None`, the pool is no longer due. A pool that writes halves its rate
     /// `halvings` times.
-    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos, halvings: u32) -> Option<Operation> {
+    pub(super) fn arrive(
+        &mut self,
+        now: Nanos,
+        acknowledged: Nanos,
+        halvings: u32,
+        shape: &Shape,
+    ) -> Option<Operation> {
         let total = self.group.mix.weights().values().copied().map(u64::from).sum();
         let (point, mut sum) = (self.below(total), 0);
         let (&operation, _) = self.group.mix.weights().iter().find(|(_, weight)| {
@@ -150,8 +156,9 @@ impl Pool {
             point < sum
         })?;
         let due = self.due_of(operation.is_write(), acknowledged);
-        self.draw_arrival(now, halvings);
-        if due.is_none_or(|due| due > now) {
+        self.draw_arrival(now, halvings, shape.arrivals());
+        let share = shape.share_of(operation);
+        if due.is_none_or(|due| due > now) || (share < 1.0 && self.uniform() > share) {
             self.skip(now);
             return None;
         }
@@ -163,16 +170,21 @@ impl Pool {
         self.next_arrival = self.next_arrival.max(now + SKIP_PAUSE);
     }
 
-    /// Draws the next arrival of a Poisson process.
-    fn draw_arrival(&mut self, now: Nanos, halvings: u32) {
-        const STEPS: u64 = 1 << 53;
-        let uniform = (self.below(STEPS) + 1) as f64 / STEPS as f64;
-        let mut rate = self.group.rate;
+    /// Draws the next arrival of a Poisson process, at `factor` times the group's rate.
+    fn draw_arrival(&mut self, now: Nanos, halvings: u32, factor: f64) {
+        let uniform = self.uniform();
+        let mut rate = self.group.rate * factor;
         if halvings > 0 && self.group.mix.writes() {
             rate = rate.min((rate / f64::from(halvings).exp2()).max(THROTTLED_RATE_MIN));
         }
         let gap = (-uniform.ln() / rate * 1e9) as Nanos;
         self.next_arrival = now.saturating_add(gap.clamp(1, Nanos::MAX / 4));
+    }
+
+    /// A random number above zero, up to one.
+    fn uniform(&mut self) -> f64 {
+        const STEPS: u64 = 1 << 53;
+        (self.below(STEPS) + 1) as f64 / STEPS as f64
     }
 
     /// A random number below `limit`, or zero.

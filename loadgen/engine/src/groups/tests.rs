@@ -91,6 +91,70 @@ fn led_by(leader: usize, node: usize) -> Node {
     }
 }
 
+/// The calls of ten seconds with this shape, of which the first `refused` large ones are refused.
+fn calls_in(shape: Shape, mut refused: usize) -> (Vec<Call>, ShapeCounts) {
+    let workload = Workload::new(WorkloadConfig::default(), 1).unwrap();
+    let groups = [Operation::Get, Operation::Put].map(|one| group(At::Node(0), one, Keys::Shared(2)));
+    let control = ShapeControl::default();
+    let (mut groups, mut calls) = (
+        Groups::new(&groups, &workload, 1, 1, 0).shaped_by(control.clone()),
+        Vec::new(),
+    );
+    control.replace(shape);
+    for now in (0..10 * SECOND).step_by(MS as usize / 10) {
+        while let Some((mut started, call)) = groups.start(&workload, now) {
+            calls.push(call.clone());
+            if started.has_large_value && refused > 0 {
+                refused -= 1;
+                groups.failed(&mut started, Disposition::Redirect, None, now);
+            } else {
+                groups.answered(started, call, Answer::Written { index: 0 }, now);
+            }
+        }
+    }
+    (calls, control.replace(Shape::default()))
+}
+
+#[test]
+fn a_shape_scales_the_rates_of_reads_and_writes_apart() {
+    for (reads, writes) in [(1.0, 0.0), (0.0, 0.0), (0.25, 3.0)] {
+        let (calls, counts) = calls_in(
+            Shape {
+                reads,
+                writes,
+                ..Shape::default()
+            },
+            0,
+        );
+        assert_eq!(
+            calls.iter().filter(|call| call.is_write()).count() as u64,
+            counts.writes
+        );
+        for (count, factor) in [(counts.reads, reads), (counts.writes, writes)] {
+            let expected = 2000.0 * factor;
+            assert!(
+                (count as f64 - expected).abs() <= 0.25 * expected,
+                "{count} at {factor}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_large_value_that_is_refused_is_followed_by_another() {
+    let shape = Shape {
+        large_values: 2,
+        large_size: 100_000,
+        ..Shape::default()
+    };
+    let (calls, counts) = calls_in(shape, 1);
+    let large = calls.iter().filter_map(|call| match call {
+        Call::Put { key, value } if value.len() == shape.large_size => Workload::name_of(key, value),
+        _ => None,
+    });
+    assert_eq!((BTreeSet::from_iter(large).len(), counts.large_values), (3, 2));
+}
+
 #[test]
 fn a_node_that_hangs_keeps_getting_reads_and_holds_up_no_other() {
     let groups = [Operation::Get, Operation::Put].map(|one| group(At::EachNode, one, Keys::Shared(2)));

@@ -12,7 +12,7 @@ use super::driver::Driver;
 use super::in_flight::{Part, Pending};
 use crate::client::endpoint::AttemptReason;
 use crate::client::{AttemptSpec, Client, FailedAttempt, is_rejected_swap};
-use crate::groups::{Group, Groups, Next, Started};
+use crate::groups::{Group, Groups, Next, ShapeControl, Started};
 use crate::workload::Workload;
 
 /// The groups of a load.
@@ -21,6 +21,8 @@ pub struct GroupLoad {
     pub groups: Vec<Group>,
     /// Returns the leader, as far as the caller knows. Called about ten times a second.
     pub leader: Box<dyn Fn() -> Option<usize> + Send + Sync>,
+    /// Changes the shape of the load while it runs.
+    pub shape: ShapeControl,
 }
 
 /// The state of a load of groups.
@@ -54,7 +56,9 @@ impl Grouped {
     ) -> Grouped {
         let given = client.endpoints().len();
         Grouped {
-            groups: Groups::new(&load.groups, workload, given, seed, now).for_target(&**client.target()),
+            groups: Groups::new(&load.groups, workload, given, seed, now)
+                .for_target(&**client.target())
+                .shaped_by(load.shape.clone()),
             load,
             pauses: BinaryHeap::new(),
         }

@@ -174,10 +174,10 @@ impl Workload {
         &buffer[..name]
     }
 
-    /// A value for `key` of this size, or as large as its header.
-    pub(crate) fn value_of_size(&self, key: &str, size: usize) -> String {
+    /// The value of operation `number` for `key`, but of this size, or as large as its header.
+    pub(crate) fn value_of_size(&self, number: u64, key: &str, size: usize) -> String {
         let mut value = String::new();
-        self.value_format.write(&mut value, "", 0, key, size);
+        self.value_format.write(&mut value, "", number, key, size);
         value
     }
 

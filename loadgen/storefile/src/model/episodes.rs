@@ -29,6 +29,9 @@ pub struct Episodes {
     /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
     /// failover is due.
     pub settle_time: Option<Text>,
+    /// The largest value that the store and its client take, in bytes; also in a swap, which carries two. Some episodes write values up to
+    /// this size. The default is 8,000.
+    pub value_size_max: u32,
 }
 
 impl Default for Episodes {
@@ -40,6 +43,7 @@ impl Default for Episodes {
             survives_damage: false,
             survives_delays: true,
             settle_time: None,
+            value_size_max: 8_000,
         }
     }
 }

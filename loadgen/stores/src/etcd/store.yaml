@@ -74,6 +74,8 @@ guarantees:
 
 episodes:
   nodes: [1, 2, 3, 4, 5, 7]
+  # A request may have 1.5 MiB.
+  value_size_max: 750000
   settings:
     timeouts:
       - { heartbeat-interval: 30, election-timeout: 300 }

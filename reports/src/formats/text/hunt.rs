@@ -9,6 +9,8 @@ use crate::view::hunt as view;
 
 /// Maximum number of listed finds. Further finds are only counted; the page has all.
 const FINDS_MAX: usize = 5;
+/// The same for the faults that never hit a node in some role.
+const NEVER_HIT_MAX: usize = 3;
 
 /// The verdict of a hunt, its finds, and the situations that it has not reached. `folder` is its directory.
 pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
@@ -69,6 +71,24 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
             if number == 0 { "not possible:" } else { "" },
             format!("{} ({why})", situation.about),
         );
+    }
+    let rows = hunt.counts.cells.rows();
+    if !rows.is_empty() {
+        fact(
+            "cells:",
+            format!("{} reached; the page names the others", view::cells(&rows)),
+        );
+    }
+    let never = view::never_hit(&rows);
+    if !never.is_empty() {
+        let mut named = never[..never.len().min(NEVER_HIT_MAX)].join(", ");
+        if never.len() > NEVER_HIT_MAX {
+            named += &format!(", and {} more", never.len() - NEVER_HIT_MAX);
+        }
+        fact("never done:", named);
+    }
+    for (number, what) in hunt.counts.exclusions.keys().enumerate() {
+        fact(if number == 0 { "never drawn:" } else { "" }, what.clone());
     }
     if !hunt.counts.crash_points.is_empty() {
         let cut = hunt
@@ -131,6 +151,9 @@ VIOLATION  1 find in 3 runs
   situations:    1 of 2 reached
   never reached: the missed one
   not possible:  the impossible one (etcd cannot skew clocks)
+  cells:         1 of 2 reached; the page names the others
+  never done:    kill of a follower
+  never drawn:   damaged <files>
   page:          out/hunt.html
 ";
         assert_eq!(

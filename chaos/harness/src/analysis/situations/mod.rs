@@ -4,13 +4,14 @@
 //! of the faults, and who led. They never decide the verdict of a run. A situation counts once for each fault or leader at which it arose,
 //! however many operations were involved.
 
+mod cells;
 #[cfg(test)]
 mod tests;
 mod timeline;
 
 use std::collections::BTreeMap;
 
-use record::{Event, Nanos, NodeSample};
+use record::{Cells, Event, FaultWindow, Nanos, NodeSample};
 
 use self::timeline::{Request, RunTimeline};
 
@@ -187,6 +188,16 @@ pub(crate) fn reached(observed: Observed<'_>) -> Reached {
         .iter()
         .map(|one| (one.name, (one.count)(&timeline) as u64));
     counts.filter(|(_, count)| *count > 0).collect()
+}
+
+/// Counts the cells of these faults, which took effect in this order.
+pub(crate) fn cells(observed: Observed<'_>, faults: &[&FaultWindow]) -> Cells {
+    // Roles follow from the samples alone.
+    let timeline = RunTimeline::of(Observed {
+        events: &[],
+        ..observed
+    });
+    Cells(cells::count(&timeline, faults))
 }
 
 /// The situations among `reached` that say nothing of leaders.

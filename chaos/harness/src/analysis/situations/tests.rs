@@ -63,6 +63,44 @@ const WRITE: (Function, EventKind) = (Function::Write, EventKind::Ok);
 const UNANSWERED_WRITE: (Function, EventKind) = (Function::Write, EventKind::Info);
 
 #[test]
+fn a_cell_has_the_role_at_the_injection_and_each_fault_in_force() {
+    let run = Run::new().role("n2", 500, Role::Leader);
+    let window = |kind: &str, targets, from, until| FaultWindow {
+        kind: kind.to_owned(),
+        ..crate::fault::tests::window(targets, from * MS, until * MS)
+    };
+    let faults = [
+        window("partition", &["n1"], 100, 900),
+        window("pause", &["n1"], 200, 300),
+        window("kill", &["n1"], 600, 700),
+        window("kill", &["n1", "n3"], 950, 990),
+    ];
+    let observed = Observed {
+        nodes: &["n1", "n2", "n3"].map(String::from),
+        events: &[],
+        faults: &[],
+        samples: &run.samples,
+        failover_time: 300 * MS,
+    };
+    let cells = cells(observed, &Vec::from_iter(&faults)).0.into_keys();
+    let cells = cells.map(|cell| {
+        format!(
+            "{} {:?} {}",
+            cell.fault,
+            cell.role,
+            cell.in_force.unwrap_or_default()
+        )
+    });
+    let expected = [
+        "kill Follower partition",
+        "kill Several ",
+        "partition Leader ",
+        "pause Leader partition",
+    ];
+    assert_eq!(Vec::from_iter(cells), expected);
+}
+
+#[test]
 fn a_run_without_faults_reaches_nothing() {
     let run = Run::new()
         .request(WRITE, "n1", 10, 20)

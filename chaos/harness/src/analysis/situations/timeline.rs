@@ -78,6 +78,12 @@ impl<'a> RunTimeline<'a> {
         })
     }
 
+    /// The node that was the last to become leader by then, even if it has been cut off or ended since.
+    pub(super) fn last_leader(&self, at: Nanos) -> Option<&'a str> {
+        let before = self.leaderships.partition_point(|one| one.from <= at);
+        self.leaderships[..before].last().map(|one| one.node)
+    }
+
     /// The outages that ended, and during which the others acknowledged a write.
     pub(super) fn outages_with_lag(&self) -> impl Iterator<Item = &'a NodeFault<'a>> {
         self.faults(OUTAGES).filter(|outage| {

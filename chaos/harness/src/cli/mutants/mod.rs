@@ -25,7 +25,7 @@ use super::selection::{Conditions, SelectedScenario, checkout_folder, select_sce
 use super::{print_stderr, print_stdout, usage_error};
 use crate::mutants::{Bench, Card, CardFlags, LevelBench, LevelScore, Limits, Results, cards, page};
 use crate::runner::Engine;
-use crate::scenario::INCLUDED;
+use crate::scenario::{INCLUDED, Scale};
 
 /// The scenarios that are not aimed at any particular bug.
 const GENERIC_SCENARIO: &str = "random-mix";
@@ -92,6 +92,10 @@ pub(super) struct MutantArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
 
+    /// The version of the generator that draws the episodes [default: that of the scenario `episodes`].
+    #[arg(long, value_name = "VERSION")]
+    generator: Option<u32>,
+
     /// The first seed.
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
@@ -144,6 +148,10 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
     };
     let conditions = Conditions {
         engine: Engine::Sim,
+        scale: Scale {
+            generator: arguments.generator,
+            ..Scale::default()
+        },
         ..Conditions::default()
     };
     let (mut selected, mut errors) = select_scenarios(&paths, &conditions);

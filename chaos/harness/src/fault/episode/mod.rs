@@ -3,6 +3,7 @@
 //!
 //! [`Series`] and `steps` only decide what is due, as the schedule of a list does. The runner injects and heals it.
 
+mod load;
 mod nodes;
 mod order;
 mod roles;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::load::Load;
 pub(crate) use self::nodes::{NodeSelector, Nodes};
 pub(super) use self::order::{Faults, Order, Wakeup};
 pub(crate) use self::series::{EpisodePlan, Series};
@@ -40,6 +42,9 @@ pub(crate) struct Episode {
     pub(crate) roles: BTreeMap<String, Spanned<Nodes>>,
     /// The faults. A step begins with the episode, unless it refers to an earlier one.
     pub(crate) steps: Vec<Spanned<Step>>,
+    /// Another shape of the load around the steps: other rates, down to none, or large values. It needs `workload.groups`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) load: Option<Spanned<Load>>,
     /// Whether the episode waits until every node serves. If not, it hits the recovery from the episode before.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub(crate) wait: bool,
@@ -90,8 +95,14 @@ impl Episode {
         self.times.map_or(1, |times| times.value)
     }
 
-    /// The latest time at which the episode's last step ends, from its start, if faults act at once.
+    /// The longest that the episode takes, if faults act at once.
     pub(crate) fn longest(&self, failover_time: Duration) -> Duration {
+        let around = self.load.iter().flat_map(|load| load.times());
+        self.longest_steps(failover_time) + around.map(|time| time.at(failover_time)).sum::<Duration>()
+    }
+
+    /// The latest time at which the last step ends, from the binding of the roles.
+    fn longest_steps(&self, failover_time: Duration) -> Duration {
         let mut periods: Vec<(Duration, Duration)> = Vec::new();
         for step in &self.steps {
             let offset = step

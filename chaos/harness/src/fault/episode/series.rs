@@ -3,17 +3,20 @@
 //! ```text
 //! warm-up ─► background ─► episode ─► wait ─► episode … ─► background healed ─► wait ─► quiet phase
 //! ```
+//!
+//! An episode with a [`Load`](super::Load) changes the shape of the load some time before its steps, and restores it some time after them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use record::{Episodes, Nanos, ServiceWait};
+use engine::groups::Shape;
+use record::{EpisodeRun, Episodes, LoadChange, Nanos, ServiceWait};
 
 use super::order::{Faults, Order, Wakeup};
 use super::steps::{POLL_INTERVAL, Steps, nanos};
 use super::{Episode, Step};
 use crate::fault::Obligations;
-use crate::syntax::{Occurrence, Spanned};
+use crate::syntax::{Occurrence, Spanned, Time};
 use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
@@ -39,6 +42,8 @@ pub(crate) struct Series {
     background: Option<Steps>,
     /// The index of the next episode, and how often it has run.
     upcoming: (usize, u32),
+    /// The change of the load for the next episode, until its steps begin.
+    load: Option<LoadChange>,
     record: Episodes,
 }
 
@@ -46,13 +51,15 @@ enum Stage {
     New,
     /// Waits until every node has served since this time.
     Wait(Nanos, Then),
-    /// Waits until this time, at which the store can fail over again.
+    /// Waits until this time, at which the store can fail over again, or the load has had its new shape for long enough.
     Settle(Nanos),
     /// Waits until enough writes were acknowledged since this time.
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
     Choose(Option<Nanos>),
     Episode(Box<Steps>),
+    /// The steps are over, and the load keeps its shape until this time.
+    Restore(Nanos),
     /// Waits until the background is healed.
     Close,
     Over,
@@ -73,6 +80,7 @@ impl Series {
             stage: Stage::New,
             background: None,
             upcoming: (0, 0),
+            load: None,
             record: Episodes::default(),
         }
     }
@@ -126,11 +134,15 @@ impl Series {
                 &mut Stage::Quiet(since, then) => {
                     self.be_quiet(since, then, testbed, faults.obligations, wakeup)?
                 }
-                &mut Stage::Settle(until) if now < until => {
+                &mut (Stage::Settle(until) | Stage::Restore(until)) if now < until => {
                     wakeup.by(until);
                     return None;
                 }
                 Stage::Settle(_) => Stage::Choose(None),
+                Stage::Restore(_) => {
+                    self.restore_load(testbed);
+                    Stage::Choose(Some(now))
+                }
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
                 Stage::Episode(steps) => {
                     let order = steps.next(testbed, faults, wakeup);
@@ -141,9 +153,12 @@ impl Series {
                         return order;
                     }
                     if steps.is_stuck {
+                        self.restore_load(testbed);
                         self.close()
                     } else {
-                        Stage::Choose(Some(now))
+                        let load = self.plan.episodes[record.index].load;
+                        let after = load.and_then(|load| load.after).unwrap_or(Time::ZERO.into());
+                        Stage::Restore(now + nanos(after.at(self.plan.failover_time)))
                     }
                 }
                 Stage::Close if self.background.as_ref().is_some_and(|steps| !steps.is_over()) => {
@@ -225,6 +240,7 @@ impl Series {
             name: "background".to_owned().into(),
             roles: BTreeMap::new(),
             steps: self.plan.background.clone(),
+            load: None,
             wait: true,
             times: None,
             stream: None,
@@ -247,9 +263,8 @@ impl Series {
         let plan = &self.plan;
         while let Some(episode) = plan.episodes.get(self.upcoming.0) {
             let (index, repetition) = self.upcoming;
-            if repetition == episode.repetitions()
-                || testbed.now() + nanos(episode.longest(plan.failover_time)) > end
-            {
+            let fits = || testbed.now() + nanos(episode.longest(plan.failover_time)) <= end;
+            if repetition == episode.repetitions() || (self.load.is_none() && !fits()) {
                 self.upcoming = (index + 1, 0);
                 continue;
             }
@@ -259,6 +274,12 @@ impl Series {
             if ended.is_none() && self.background.as_mut().is_some_and(|steps| steps.renew(testbed)) {
                 return Stage::Choose(None);
             }
+            if let Some(load) = episode.load.filter(|_| self.load.is_none()) {
+                testbed.monitor().load_shape().replace(load.shape());
+                self.load = Some(load.record(testbed.now()));
+                let before = load.before.unwrap_or(Time::ZERO.into());
+                return Stage::Settle(testbed.now() + nanos(before.at(plan.failover_time)));
+            }
             self.upcoming.1 += 1;
             let before: usize = plan.episodes[..index]
                 .iter()
@@ -267,10 +288,23 @@ impl Series {
             let first_line = (plan.listed + plan.background.len() + before, repetition);
             let seed = plan.seed_of(index, repetition);
             let mut steps = Steps::begin(episode.clone(), first_line, plan.failover_time, seed, testbed);
-            self.record.runs.push(steps.record(index, testbed));
+            self.record.runs.push(EpisodeRun {
+                load: self.load.take(),
+                ..steps.record(index, testbed)
+            });
             return Stage::Episode(Box::new(steps));
         }
         self.close()
+    }
+
+    /// Gives the load its usual shape again, if the last episode has changed it.
+    fn restore_load(&mut self, testbed: &impl Testbed) {
+        if let Some(change) = self.record.runs.last_mut().and_then(|run| run.load.as_mut()) {
+            let counts = testbed.monitor().load_shape().replace(Shape::default());
+            change.until = Some(testbed.now());
+            (change.reads, change.writes, change.large_values) =
+                (counts.reads, counts.writes, counts.large_values);
+        }
     }
 
     fn close(&mut self) -> Stage {

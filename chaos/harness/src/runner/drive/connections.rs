@@ -41,6 +41,7 @@ impl Driver<'_> {
         let monitor = self.monitor.clone();
         let load = GroupLoad {
             groups,
+            shape: monitor.load_shape().clone(),
             leader: Box::new(move || monitor.leader()),
         };
         Ok((client, Some(load)))

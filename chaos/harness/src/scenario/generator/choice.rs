@@ -38,6 +38,12 @@ pub(super) enum Topic {
     Episode,
     /// Whether the run has transactions.
     Transactions,
+    /// Whether the run restores a node from a backup.
+    Restore,
+    /// The permutation of the roles of one episode.
+    Roles,
+    /// The shape of the load in one episode.
+    Shape,
 }
 
 impl Topic {

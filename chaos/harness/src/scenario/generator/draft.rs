@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_yaml::{Mapping, Value};
 
@@ -13,6 +13,7 @@ const FREE: &str = "free";
 /// As a role: as many followers as a minority has nodes. A leader and two such groups divide five or seven nodes as a leader and two
 /// followers divide three.
 const HALF: &str = "half";
+const LEADER: &str = "leader";
 /// In a start: one of the earlier steps.
 const EARLIER: &str = "earlier";
 /// The role of the one node that a run may damage.
@@ -24,6 +25,7 @@ pub(super) struct Draft {
     name: Value,
     roles: Mapping,
     steps: Vec<Value>,
+    load: Value,
 }
 
 impl Draft {
@@ -38,6 +40,7 @@ impl Draft {
                 Value::Sequence(steps) => steps,
                 _ => Vec::new(),
             },
+            load: field("load"),
         }
     }
 
@@ -47,6 +50,7 @@ impl Draft {
             name: FREE.into(),
             roles: entries(decide(roles, rng)),
             steps: Vec::new(),
+            load: Value::Null,
         }
     }
 
@@ -72,10 +76,65 @@ impl Draft {
         self.steps.push(step);
     }
 
+    fn words(&self) -> BTreeSet<&str> {
+        let mut words = BTreeSet::new();
+        self.steps.iter().for_each(|step| add_words(step, &mut words));
+        words
+    }
+
+    /// The same steps with the nodes in other roles; `None` if that changes nothing, or spares the leader in an episode that waits for
+    /// the next one.
+    pub(super) fn permuted(&self, rng: &mut ChaCha8Rng) -> Option<Draft> {
+        let mut draft = self.clone();
+        let roles = || {
+            self.roles
+                .iter()
+                .filter(|(name, _)| name.as_str() != Some(DAMAGED.0))
+        };
+        let mut meanings: Vec<Value> = roles().map(|(_, meaning)| meaning.clone()).collect();
+        if meanings.len() == 1 {
+            // The nodes without a role.
+            meanings.push(HALF.into());
+        }
+        meanings.shuffle(rng);
+        for ((name, _), meaning) in roles().zip(meanings) {
+            draft.roles.insert(name.clone(), meaning);
+        }
+        let words = self.words();
+        let is_named = |name: &Value| name.as_str().is_some_and(|name| words.contains(name));
+        let hits_leader = draft
+            .roles
+            .iter()
+            .any(|(name, meaning)| meaning == LEADER && is_named(name));
+        let needs_election = words.contains("successor") || words.contains("election");
+        (draft.roles != self.roles && (hits_leader || !needs_election)).then_some(draft)
+    }
+
+    /// The same steps under this shape of the load, with values of at most `value_size_max` bytes. With fewer operations, no step waits
+    /// for the cluster to serve them.
+    pub(super) fn shaped(&self, mut load: Value, value_size_max: u32) -> Draft {
+        if let Some(size) = load.get_mut("value_size") {
+            *size = size.as_u64().unwrap_or(0).min(value_size_max.into()).into();
+        }
+        let mut steps = self.steps.clone();
+        let mut factors = ["writes", "reads"]
+            .into_iter()
+            .filter_map(|key| load.get(key)?.as_f64());
+        if factors.any(|factor| factor < 1.0) {
+            for fields in steps.iter_mut().filter_map(fields_of) {
+                fields.remove("hold");
+            }
+        }
+        Draft {
+            steps,
+            load,
+            ..self.clone()
+        }
+    }
+
     /// The episode for a cluster of this size, with the roles that it needs. It may break the rules for episodes.
     pub(super) fn episode(&self, nodes: u32) -> Value {
-        let mut named = BTreeSet::new();
-        self.steps.iter().for_each(|step| add_words(step, &mut named));
+        let named = self.words();
         let mut roles = Mapping::default();
         if named.contains(DAMAGED.0) {
             roles.insert(DAMAGED.0.into(), DAMAGED.1.into());
@@ -106,6 +165,7 @@ impl Draft {
             ("name".into(), self.name.clone()),
             ("roles".into(), Value::Mapping(roles)),
             ("steps".into(), Value::Sequence(self.steps.clone())),
+            ("load".into(), self.load.clone()),
         ]))
     }
 }

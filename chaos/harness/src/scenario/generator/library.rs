@@ -1,5 +1,6 @@
 //! The files that the generator draws from.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -44,6 +45,36 @@ pub(super) struct Runs {
     pub(super) loads: Vec<Weighted>,
     pub(super) auxiliary: Value,
     pub(super) backgrounds: Vec<Weighted>,
+    #[serde(default)]
+    pub(super) permuted: u32,
+    #[serde(default)]
+    pub(super) shaped: u32,
+    #[serde(default)]
+    pub(super) shapes: Vec<Weighted>,
+    #[serde(default)]
+    versions: BTreeMap<u32, Changes>,
+}
+
+/// The fields of [`Runs`] that have other values from some version on.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Changes {
+    sizes: Option<Vec<u32>>,
+    auxiliary: Option<Value>,
+    permuted: Option<u32>,
+    shaped: Option<u32>,
+}
+
+impl Runs {
+    fn apply_changes_up_to(&mut self, version: u32) {
+        let versions = std::mem::take(&mut self.versions).into_iter();
+        for (_, changes) in versions.take_while(|(since, _)| *since <= version) {
+            self.sizes = changes.sizes.unwrap_or_else(|| self.sizes.clone());
+            self.auxiliary = changes.auxiliary.unwrap_or_else(|| self.auxiliary.clone());
+            self.permuted = changes.permuted.unwrap_or(self.permuted);
+            self.shaped = changes.shaped.unwrap_or(self.shaped);
+        }
+    }
 }
 
 /// `steps.yaml`, which explains the fields.
@@ -98,23 +129,25 @@ impl Library {
 
     /// For each version up to the highest `since`, the library without the entries of later versions.
     pub(super) fn by_version(mut self) -> Vec<Library> {
+        let changed = self.runs.versions.keys().copied().fold(1, u32::max);
         let newest = self
             .lists()
             .into_iter()
             .flatten()
             .map(|entry| entry.since)
-            .fold(1, u32::max);
+            .fold(changed, u32::max);
         let of_version = |version| {
             let mut library = self.clone();
             for list in library.lists() {
                 list.retain(|entry| entry.since <= version);
             }
+            library.runs.apply_changes_up_to(version);
             library
         };
         (1..=newest).map(of_version).collect()
     }
 
-    fn lists(&mut self) -> [&mut Vec<Weighted>; 7] {
+    fn lists(&mut self) -> [&mut Vec<Weighted>; 8] {
         let Library {
             runs,
             patterns,
@@ -126,6 +159,7 @@ impl Library {
             &mut runs.regular,
             &mut runs.loads,
             &mut runs.backgrounds,
+            &mut runs.shapes,
             &mut steps.starts,
             &mut steps.common,
             &mut steps.faults,
@@ -180,6 +214,11 @@ impl Library {
                 free.add(fault, &steps.starts, rng);
             }
             free.episode(3).read::<Episode>()?;
+            for shape in &runs.shapes {
+                free.shaped(shape.decide(rng), u32::MAX)
+                    .episode(3)
+                    .read::<Episode>()?;
+            }
         }
         Ok(())
     }

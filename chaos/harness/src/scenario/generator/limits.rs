@@ -3,6 +3,7 @@
 use storefile::model::Episodes;
 
 use super::Generator;
+use super::exclusions::{EXCLUSIONS, Exclusion, has};
 use crate::fault::episode::{Episode, NodeSelector, Step};
 use crate::fault::{Data, Impact, Process};
 use crate::scenario::{Scenario, Spanned, Target, lint};
@@ -14,8 +15,10 @@ pub(super) struct Limits<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) generator: &'a Generator,
     pub(super) store: &'a Episodes,
-    /// A run either removes members or damages a node: together, they could leave no majority that has all data.
+    /// Whether the run removes members.
     pub(super) removes: bool,
+    /// Whether it restores a node from a backup.
+    pub(super) restores: bool,
 }
 
 impl Limits<'_> {
@@ -25,44 +28,60 @@ impl Limits<'_> {
         (scenario.episodes, scenario.background) = (vec![episode.clone()], background.to_vec());
         lint::accepts_episodes(&scenario)
             && scenario.needed_by_steps().all(|need| self.offers(need))
-            && scenario.steps().all(|step| self.is_survivable(step))
             && self.has_nodes_for(episode)
             && can_begin(episode)
-            && (self.store.survives_total_outages || self.leaves_a_majority(episode))
+            && !self
+                .exclusions()
+                .any(|exclusion| (exclusion.refuses)(self, episode))
+            && !(self.excludes_kinds() && self.removes && self.endangers_removal(episode))
     }
 
     fn nodes(&self) -> usize {
         self.scenario.cluster.nodes.value as usize
     }
 
-    fn offers(&self, capability: Capability) -> bool {
-        let cluster = &self.scenario.cluster;
-        let is_possible = match capability {
-            Capability::Clocks => !stores::raft::relies_on_clocks(&cluster.settings()),
-            Capability::Transfers => self.nodes() > 1,
-            Capability::Relocation => self.nodes() > 2 && !self.removes,
-            Capability::Removal => self.nodes() > 2 && self.removes,
-            _ => true,
-        };
-        is_possible && self.generator.offers(capability, &cluster.target)
+    /// Version 1 leaves a whole kind of fault out of a run where later ones exclude only some of its values and combinations.
+    fn excludes_kinds(&self) -> bool {
+        self.generator.version() == 1
     }
 
-    fn is_survivable(&self, step: &Step) -> bool {
+    fn offers(&self, capability: Capability) -> bool {
+        let is_possible = match capability {
+            Capability::Transfers => self.nodes() > 1,
+            Capability::Relocation => self.nodes() > 2,
+            Capability::Removal => self.nodes() > 2 && self.removes,
+            Capability::Copies => self.restores,
+            _ => true,
+        };
+        is_possible && self.generator.offers(capability, &self.scenario.cluster.target)
+    }
+
+    /// The exclusions that hold in this run.
+    pub(super) fn exclusions(&self) -> impl Iterator<Item = &'static Exclusion> {
+        EXCLUSIONS.iter().filter(|exclusion| (exclusion.applies)(self))
+    }
+
+    /// Whether a node may come back from this step with other data than it has synced.
+    pub(super) fn alters_data(&self, step: &Step) -> bool {
         let effects = step.kind.node_effects();
-        match effects.data {
-            // With a later power loss, that is damage.
-            Data::Kept if effects.fails_syncs && !self.scenario.cluster.target.injects_own_faults() => {
-                let is_damaged_role =
-                    |who: &NodeSelector| matches!(who, NodeSelector::Role(role) if role == "d");
-                self.store.survives_damage
-                    && !self.removes
-                    && step.sides().flat_map(|side| &side.0).all(is_damaged_role)
-            }
-            Data::Kept => true,
-            Data::Damaged => self.store.survives_damage && !self.removes,
-            // Unless a node that is up has witnessed the lost writes, nothing shows that a copy is old.
-            Data::Restored => false,
-        }
+        // With a later power loss, a failed sync is damage.
+        effects.data != Data::Kept
+            || (effects.fails_syncs && !self.scenario.cluster.target.injects_own_faults())
+    }
+
+    /// Whether the episode puts the data or the address of a node at stake.
+    pub(super) fn endangers_removal(&self, episode: &Episode) -> bool {
+        has(episode, |effects| effects.changes_address)
+            || episode.steps.iter().any(|step| self.alters_data(step))
+    }
+
+    /// Whether the episode may hit the recovery from the one before. If it did, two faults that exclude each other could meet.
+    pub(super) fn may_hurry(&self, episode: &Episode) -> bool {
+        let is_delicate = has(episode, |effects| effects.removes_member) || self.endangers_removal(episode);
+        // Nodes that are still down would count towards an outage.
+        self.store.survives_total_outages
+            && !self.restores
+            && (self.excludes_kinds() || !(self.removes && is_delicate))
     }
 
     /// Whether each role gets nodes of its own, whichever node leads.
@@ -85,7 +104,7 @@ impl Limits<'_> {
     }
 
     /// Whether no process ends, or else a majority is neither ended nor otherwise disturbed.
-    fn leaves_a_majority(&self, episode: &Episode) -> bool {
+    pub(super) fn leaves_a_majority(&self, episode: &Episode) -> bool {
         let ends = |step: &Spanned<Step>| {
             let effects = step.kind.node_effects();
             effects.process == Process::Ends || effects.fails_calls

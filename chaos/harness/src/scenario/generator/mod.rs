@@ -11,6 +11,7 @@
 
 mod choice;
 mod draft;
+mod exclusions;
 mod library;
 mod limits;
 mod setup;
@@ -46,6 +47,8 @@ const EPISODES_MAX: u32 = 5_000;
 const ATTEMPTS: usize = 12;
 /// Two of five runs remove members, if the store can.
 const REMOVALS: [bool; 5] = [true, true, false, false, false];
+/// One of five restores a node from a backup, if the store has to survive that.
+const RESTORES: [bool; 5] = [true, false, false, false, false];
 
 /// The generator of episodes, in one of its versions.
 #[derive(Debug, Clone, PartialEq)]
@@ -125,6 +128,35 @@ impl Generator {
         }
     }
 
+    /// What the generator never draws with the store and the settings of this scenario, and why.
+    pub(crate) fn exclusions(&self, scenario: &Scenario) -> Vec<(String, String)> {
+        let Ok(library) = self.library() else {
+            return Vec::new();
+        };
+        let store = &library.of(&scenario.cluster.target);
+        let limits = Limits {
+            scenario,
+            generator: self,
+            store,
+            removes: false,
+            restores: false,
+        };
+        let sizes = (
+            format!(
+                "values of more than {}",
+                record::format::bytes(store.value_size_max.into())
+            ),
+            "that is the store's `value_size_max`".to_owned(),
+        );
+        let named = limits
+            .exclusions()
+            .filter(|one| self.offers(one.concerns, &scenario.cluster.target));
+        named
+            .map(|one| (one.what.to_owned(), one.why.to_owned()))
+            .chain([sizes])
+            .collect()
+    }
+
     /// The scenario with everything drawn.
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
         scenario.faults = Faults::default();
@@ -164,6 +196,10 @@ impl Generator {
             store,
             removes: Topic::Removal.deal(&REMOVALS, 1, seed, 0)[0]
                 && self.offers(Capability::Removal, &scenario.cluster.target),
+            restores: self.version() > 1
+                && store.survives_damage
+                && Topic::Restore.deal(&RESTORES, 1, seed, 0)[0]
+                && self.offers(Capability::Copies, &scenario.cluster.target),
         };
         let swarm = Swarm::deal(library, limits, seed);
         let episodes = swarm.episodes();
@@ -278,19 +314,50 @@ impl<'a> Swarm<'a> {
             _ => self.patterns.choose(rng),
         };
         let drawn = pattern.and_then(|pattern| self.pattern(pattern, rng));
-        let (_, episode) = match drawn {
+        let drawn = drawn.map(|drawn| {
+            self.permuted(&drawn.0, number)
+                .filter(|_| !is_regular)
+                .unwrap_or(drawn)
+        });
+        let (draft, episode) = match drawn {
             Some(drawn) if is_extended && !is_regular => {
                 self.extended(&drawn.0, &self.faults, rng).unwrap_or(drawn)
             }
             Some(drawn) => drawn,
             None => self.free(rng)?,
         };
+        let episode = self
+            .shaped(&draft, number)
+            .filter(|_| !is_regular)
+            .unwrap_or(episode);
         Some(Episode {
-            // Nodes that are still down would count towards an outage.
-            wait: !is_hurried || is_regular || number == 0 || !self.limits.store.survives_total_outages,
+            wait: !is_hurried || is_regular || number == 0 || !self.limits.may_hurry(&episode),
             stream: Some(number),
             ..episode
         })
+    }
+
+    /// The pattern with its roles permuted, if the episode of this number is among those that have that.
+    fn permuted(&self, draft: &Draft, number: u32) -> Option<(Draft, Episode)> {
+        let rng = &mut Topic::Roles.rng(self.seed, number.into());
+        let is_permuted = rng.random_range(0..100) < self.library.runs.permuted;
+        (0..ATTEMPTS)
+            .take_while(|_| is_permuted)
+            .find_map(|_| self.accepted(draft.permuted(rng)?))
+    }
+
+    /// The episode under another shape of the load, if the one of this number is among those that have that.
+    fn shaped(&self, draft: &Draft, number: u32) -> Option<Episode> {
+        let (runs, rng) = (
+            &self.library.runs,
+            &mut Topic::Shape.rng(self.seed, number.into()),
+        );
+        if rng.random_range(0..100) >= runs.shaped {
+            return None;
+        }
+        let load = Weighted::copies(&runs.shapes).choose(rng)?.decide(rng);
+        let shaped = draft.shaped(load, self.limits.store.value_size_max);
+        self.accepted(shaped).map(|(_, episode)| episode)
     }
 
     fn pattern(&self, pattern: &Weighted, rng: &mut ChaCha8Rng) -> Option<(Draft, Episode)> {

@@ -88,6 +88,7 @@ fn every_pattern_is_possible_in_a_cluster_of_three() {
             generator: &Generator::new(1.into()),
             store: &library.reference_store,
             removes,
+            restores: false,
         };
         let swarm = Swarm::deal(library, limits, 1);
         let rng = &mut Topic::Episode.rng(1, 0);
@@ -167,6 +168,7 @@ fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_anothe
                 ..Episodes::default()
             },
             removes: false,
+            restores: false,
         };
         limits.allow(&scenario.episodes[0], &[])
     };
@@ -193,6 +195,98 @@ fn settings_that_weaken_a_guarantee_are_refused() {
     let mut drawn = scenario;
     drawn.draw_settings(&store, 1);
     assert!(drawn.cluster.with.is_empty());
+}
+
+/// The runs that version 2 draws for the reference store with these seeds.
+fn second_version(rest: &str, seeds: std::ops::RangeInclusive<u64>) -> Vec<Scenario> {
+    let text = format!("name: a\nduration: 20s\nfailover_time: 250ms\nfaults: {{ episodes: 2 }}\n{rest}\n");
+    let scenario = Scenario::parse("a.yaml", &text).unwrap();
+    seeds.map(|seed| scenario.drawn(seed)).collect()
+}
+
+#[test]
+fn version_2_draws_what_version_1_never_does() {
+    let runs = second_version("", 1..=10);
+    for run in &runs {
+        Scenario::parse("drawn.yaml", &run.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
+    }
+    let shapes: Vec<_> = runs
+        .iter()
+        .flat_map(Scenario::loads)
+        .map(|load| load.shape())
+        .collect();
+    assert!(
+        shapes
+            .iter()
+            .any(|shape| shape.writes == 0.0 && shape.reads > 0.0)
+    );
+    assert!(shapes.iter().any(|shape| shape.writes > 1.0));
+    assert!(shapes.iter().any(|shape| shape.large_size == 1 << 20));
+    let mut old = runs
+        .iter()
+        .flat_map(|run| &run.episodes)
+        .filter_map(|episode| episode.roles.get("old"));
+    assert!(
+        old.any(|old| old.to_string() != "leader"),
+        "no roles are permuted"
+    );
+    let restoring: Vec<_> = runs
+        .iter()
+        .filter(|run| run.has_fault(|effects| effects.data == Data::Restored))
+        .collect();
+    assert!(!restoring.is_empty());
+    assert!(
+        restoring
+            .iter()
+            .flat_map(|run| &run.episodes)
+            .all(|episode| episode.wait)
+    );
+}
+
+#[test]
+fn version_2_excludes_combinations_where_version_1_excludes_kinds() {
+    let allows = |steps: &str| {
+        let text = format!(
+            "name: a\nduration: 60s\ncluster: {{ with: {{ lease-reads: true }} }}\n\
+             episodes: [{{ name: e, roles: {{ d: n1, a: follower }}, steps: [{steps}] }}]"
+        );
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
+        [1, 2].map(|version| {
+            let limits = Limits {
+                scenario: &scenario,
+                generator: &Generator::new(version.into()),
+                store: &Library::versions().unwrap()[0].reference_store,
+                removes: true,
+                restores: version > 1,
+            };
+            limits.allow(&scenario.episodes[0], &[])
+        })
+    };
+    let damage = "disk: { target: d, effect: bit-flip, for: 1T }";
+    let (restore, removal) = (
+        "backup-restore: { target: d, for: 1T }",
+        "remove: { target: a, for: 1T }",
+    );
+    for steps in [damage, restore] {
+        assert_eq!(allows(steps), [false, true], "{steps}");
+    }
+    for steps in [
+        "clock: { target: a, jump: 1s, for: 1T }".to_owned(),
+        format!("{damage}, {removal}"),
+        format!("{restore}, kill: {{ target: a, for: 1T }}"),
+    ] {
+        assert_eq!(allows(&steps), [false, false], "{steps}");
+    }
+}
+
+#[test]
+fn the_exclusions_that_are_named_follow_from_store_and_settings() {
+    let names = |rest: &str, what: &str| {
+        let exclusions = Generator::new(2.into()).exclusions(&parse(rest).unwrap());
+        exclusions.iter().any(|(named, _)| named.contains(what))
+    };
+    assert!(names("cluster: { with: { lease-reads: true } }", "lease-reads") && !names("", "lease-reads"));
+    assert!(names("cluster: { target: etcd }", "damaged files") && !names("", "damaged files"));
 }
 
 #[test]

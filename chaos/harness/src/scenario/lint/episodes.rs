@@ -40,6 +40,7 @@ pub(super) fn check_episodes(scenario: &Scenario, problems: &mut Vec<Problem>) {
             problems,
         };
         scope.check_episode(episode);
+        super::load::check_load(scenario, episode, problems);
     }
 }
 

@@ -8,6 +8,7 @@ mod episode_tests;
 mod episodes;
 mod faults;
 mod groups;
+mod load;
 mod overlaps;
 #[cfg(test)]
 mod tests;

@@ -93,6 +93,10 @@ pub(crate) async fn smallest(
             .await;
         search.remove_items(|all| all.faults.to_vec(), with_faults).await;
         for episode in 0..search.best.episodes.len() {
+            let mut steady = search.best.clone();
+            if steady.episodes[episode].load.take().is_some() {
+                search.try_plan(steady).await;
+            }
             // From the end, so that the earlier steps keep their indexes.
             for step in (0..search.best.episodes[episode].steps.len()).rev() {
                 search.try_plan(without_step(&search.best, episode, step)).await;
@@ -215,6 +219,12 @@ pub(crate) fn outline(scenario: &Scenario) -> Vec<String> {
             title += &format!(" ({})", line(&episode.roles));
         }
         lines.push(title);
+        lines.extend(
+            episode
+                .load
+                .iter()
+                .map(|load| format!("  load: {{ {} }}", line(load))),
+        );
         lines.extend(episode.steps.iter().map(|step| format!("- {}", line(step))));
     }
     lines

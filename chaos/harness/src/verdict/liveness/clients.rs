@@ -3,7 +3,7 @@
 use record::format::count_all;
 use record::{Check, CheckName, Nanos, Observation};
 
-use super::{Facts, conclude};
+use super::{Factor, Facts, READS, WRITES, conclude};
 use crate::analysis::attempts::{Attempts, NodeServices};
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
@@ -54,7 +54,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
     let reads = outage(
         facts,
         name,
-        &facts.services.reads,
+        (&facts.services.reads, READS),
         Needs::Majority,
         "no read was answered",
     );
@@ -75,11 +75,12 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
 /// instead of leaving them unanswered. Absent if clients did not use every node.
 pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
     type Service = fn(&NodeServices) -> &Attempts;
-    let services: [(Service, &str); 3] = [
-        (|node| &node.reads, "answered no read"),
-        (|node| &node.writes, "acknowledged no write"),
+    let services: [(Service, Factor, &str); 3] = [
+        (|node| &node.reads, READS, "answered no read"),
+        (|node| &node.writes, WRITES, "acknowledged no write"),
         (
             |node| &node.writes_or_refusals,
+            WRITES,
             "neither acknowledged nor refused a write",
         ),
     ];
@@ -90,7 +91,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         .map(|node| facts.services.nodes.get_key_value(node.as_str()));
     let nodes: Vec<_> = nodes.collect::<Option<_>>()?;
     let calm_until = facts.first_disturbance();
-    let is_everywhere = |(service, _): &(Service, &str)| {
+    let is_everywhere = |(service, ..): &(Service, Factor, &str)| {
         // The nodes must have served at the same time, and not as successive leaders.
         let answered = nodes
             .iter()
@@ -109,10 +110,16 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         .skip(optional)
         .filter(is_everywhere)
         .collect();
-    let missed = services.iter().flat_map(|(service, what)| {
+    let missed = services.iter().flat_map(|(service, factor, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
             let what = format!("{node} {what}");
-            outage(facts, name, service(attempts), Needs::Node(node), &what)
+            outage(
+                facts,
+                name,
+                (service(attempts), *factor),
+                Needs::Node(node),
+                &what,
+            )
         })
     });
     let passed = format!(
@@ -133,11 +140,11 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
 fn outage(
     facts: &Facts<'_>,
     name: CheckName,
-    attempts: &Attempts,
+    (attempts, factor): (&Attempts, Factor),
     needs: Needs<'_>,
     what: &str,
 ) -> Option<Check> {
-    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit)?;
+    let outage = attempts.first_outage(&facts.while_asked(factor, facts.during_load(needs)), facts.limit)?;
     Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
 }
 

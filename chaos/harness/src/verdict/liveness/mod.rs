@@ -14,6 +14,7 @@ mod writes;
 #[cfg(test)]
 mod tests;
 
+use engine::groups::Shape;
 use record::effects::FaultEffect;
 use record::{Check, CheckName, CheckStatus, Nanos};
 
@@ -24,6 +25,11 @@ use crate::analysis::{Period, seconds};
 use crate::fault::{Availability, Needs};
 use crate::scenario::Scenario;
 use crate::testbed::{Stall, stalled};
+
+/// The factor by which a shape of the load changes the rate of one kind of operation.
+type Factor = fn(&Shape) -> f64;
+const READS: Factor = |shape| shape.reads;
+const WRITES: Factor = |shape| shape.writes;
 
 /// What the checks are based on.
 struct Facts<'a> {
@@ -127,6 +133,23 @@ impl<'a> Facts<'a> {
         let sound = self.record.errors.damage.sound_periods(node).into_iter();
         let due = sound.flat_map(|period| stretches.iter().map(move |stretch| stretch.within(period)));
         due.filter(|due| due.length() > 0).collect()
+    }
+
+    /// The stretches without the periods in which an episode has lowered this rate. The few operations of such a period may all have
+    /// gone to a node that was failing.
+    fn while_asked(&self, factor: Factor, mut stretches: Vec<Period>) -> Vec<Period> {
+        for change in self
+            .record
+            .load_changes(self.scenario, |shape| factor(shape) < 1.0)
+        {
+            let sides =
+                [(0, change.from), (change.until, Nanos::MAX)].map(|(from, until)| Period { from, until });
+            let parts = stretches
+                .iter()
+                .flat_map(|stretch| sides.map(|side| stretch.within(side)));
+            stretches = parts.filter(|part| part.length() > 0).collect();
+        }
+        stretches
     }
 
     /// The sentence for something that went on for `period` although its needs were met.

@@ -3,7 +3,7 @@
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
-use super::Facts;
+use super::{Facts, WRITES};
 use crate::analysis::writes::Writes;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
@@ -13,7 +13,7 @@ use crate::verdict::validity::PHASE_WRITES_MIN;
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
 pub(super) fn check(facts: &Facts<'_>) -> Check {
     let (writes, windows, limit) = (facts.writes, &facts.record.windows, facts.limit);
-    let stretches = facts.availability.stretches(Needs::Majority);
+    let stretches = facts.while_asked(WRITES, facts.availability.stretches(Needs::Majority));
     let mut slowest: Option<(Period, &FaultWindow)> = None;
     let mut unmeasured = Vec::new();
     for window in windows {
@@ -107,7 +107,9 @@ fn first_outage(stretches: &[Period], writes: &Writes, limit: Nanos, end: Nanos)
 /// The first period without any fault in which so few writes succeeded that the run would show nothing, because the others hung. The
 /// store has had its time to recover by then.
 fn trickle(facts: &Facts<'_>) -> Option<(Period, String)> {
-    let stretches = facts.during_load(Needs::AllNodes).into_iter();
+    let stretches = facts
+        .while_asked(WRITES, facts.during_load(Needs::AllNodes))
+        .into_iter();
     let mut long = stretches.filter(|stretch| stretch.length() > facts.limit);
     long.find_map(|stretch| {
         let acked = facts.writes.count_acked(stretch.from, stretch.until);

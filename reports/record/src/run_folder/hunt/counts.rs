@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Nanos, Outcome};
+use crate::{Cells, Nanos, Outcome};
 
 /// The counters of some runs. None of them grows in size with the number of runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +25,12 @@ pub struct HuntCounts {
     /// The operations on files that the store has made. Empty if its nodes were not traced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub crash_points: Vec<CrashPointCount>,
+    /// The combinations of fault, role, size and fault in force, in the runs that reached a verdict about the store.
+    #[serde(default, skip_serializing_if = "Cells::is_empty")]
+    pub cells: Cells,
+    /// What the generator never draws with the store and the settings of some run, each with the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exclusions: BTreeMap<String, String>,
 }
 
 /// How often a situation arose in the runs that reached a verdict about the store.
@@ -75,6 +81,8 @@ impl HuntCounts {
             resumed,
             situations,
             crash_points,
+            cells,
+            exclusions,
         } = other;
         for (outcome, runs) in outcomes {
             raise(self.outcomes.entry(*outcome).or_default(), *runs);
@@ -86,6 +94,8 @@ impl HuntCounts {
         self.failover_times = times.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         situations.iter().for_each(|one| self.add_situation(one));
         crash_points.iter().for_each(|one| self.add_crash_point(one));
+        self.cells.add(cells);
+        self.exclusions.extend(exclusions.clone());
     }
 
     /// A situation is out of reach only if it is so for both sides.

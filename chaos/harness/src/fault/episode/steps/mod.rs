@@ -185,6 +185,7 @@ impl Steps {
             roles: self.describe_roles(testbed),
             ended: None,
             steps: Vec::new(),
+            load: None,
         }
     }
 

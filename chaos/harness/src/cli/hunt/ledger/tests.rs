@@ -1,0 +1,275 @@
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// With one situation that can be reached, and one that cannot.
+fn ledger() -> Ledger {
+    let situation = |name: &str, unreachable: Option<&str>| SituationCount {
+        name: name.to_owned(),
+        about: String::new(),
+        count: 0,
+        runs: 0,
+        unreachable: unreachable.map(str::to_owned),
+    };
+    let hunt = Hunt {
+        seed: 101,
+        counts: HuntCounts {
+            situations: vec![situation("possible", None), situation("other", Some("why"))],
+            ..HuntCounts::default()
+        },
+        ..Hunt::default()
+    };
+    Ledger::new(hunt, 40 * SECOND)
+}
+
+/// Adds a run in which `linearizable` has this status, during the episode `suspect`.
+fn add(
+    ledger: &mut Ledger,
+    (outcome, status): (Outcome, CheckStatus),
+    suspect: usize,
+    reaches: bool,
+) -> Entry {
+    let episode = |name: &str| format!("- {{ name: {name}, steps: [kill: {{ target: n1, for: 1s }}] }}\n");
+    let text = format!(
+        "name: a\nduration: 9s\nepisodes:\n{}{}",
+        episode("one"),
+        episode("two")
+    );
+    let (number, seed) = ledger.next_run(Duration::ZERO).unwrap();
+    ledger.add(&Ended {
+        number,
+        seed,
+        scenario: &Scenario::parse("a.yaml", &text).unwrap(),
+        verdict: &Verdict {
+            outcome,
+            reason: format!("{}\ndetail", outcome.name()),
+            checks: vec![CheckName::Linearizable.check(status, String::new())],
+        },
+        exploration: &Exploration {
+            situations: reaches.then_some(("possible", 2)).into_iter().collect(),
+            suspect: Some(suspect),
+            failover_time: Some(SECOND),
+            load: 20 * SECOND,
+            ..Exploration::default()
+        },
+        folder: &format!("runs/{number}"),
+        took: 25 * SECOND,
+        after: SECOND,
+    })
+}
+
+fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
+    let reproduction = Reproduction::NotReproduced { runs: 1 };
+    Search {
+        reproduction,
+        budget,
+        took,
+        is_interrupted,
+    }
+}
+
+const PASS: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::Pass);
+const ALLOWED: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::NotPromised);
+const VIOLATION: (Outcome, CheckStatus) = (Outcome::Violation, CheckStatus::Violation);
+const INCONCLUSIVE: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Inconclusive);
+const ERROR: (Outcome, CheckStatus) = (Outcome::Error, CheckStatus::Pass);
+
+#[test]
+fn only_a_hunt_that_reached_all_it_can_is_a_pass() {
+    use HuntEnd::{Interrupted, Time, Unfinished};
+    for (runs, end, expected) in [
+        (&[(PASS, true)][..], Time, Outcome::Pass),
+        (&[(ALLOWED, true), (INCONCLUSIVE, false)], Time, Outcome::Pass),
+        (&[], Time, Outcome::Inconclusive),
+        (&[(PASS, false)], Time, Outcome::Inconclusive),
+        (
+            &[(PASS, false), (INCONCLUSIVE, true)],
+            Time,
+            Outcome::Inconclusive,
+        ),
+        (
+            &[(PASS, true), (INCONCLUSIVE, true), (ERROR, false)],
+            Time,
+            Outcome::Inconclusive,
+        ),
+        (&[(ERROR, false)], Time, Outcome::Error),
+        (
+            &[(PASS, true), (ERROR, false), (ERROR, false), (ERROR, false)],
+            Time,
+            Outcome::Error,
+        ),
+        (
+            &[(PASS, true), ((Outcome::Interrupted, CheckStatus::Pass), false)],
+            Time,
+            Outcome::Inconclusive,
+        ),
+        (&[(PASS, true)], Interrupted, Outcome::Interrupted),
+        (&[(PASS, true)], Unfinished, Outcome::Interrupted),
+        (&[(VIOLATION, false)], Interrupted, Outcome::Violation),
+    ] {
+        let mut ledger = ledger();
+        for (run, reaches) in runs {
+            add(&mut ledger, *run, 0, *reaches);
+        }
+        ledger.end(end);
+        assert_eq!(ledger.record(SECOND).outcome, expected, "{runs:?}, {end:?}");
+    }
+}
+
+#[test]
+fn finds_are_grouped_by_check_and_pattern_and_keep_their_first_run() {
+    let mut ledger = ledger();
+    let runs = [
+        (PASS, 0),
+        (ALLOWED, 0),
+        (ALLOWED, 1),
+        (VIOLATION, 0),
+        (VIOLATION, 0),
+        (VIOLATION, 1),
+    ];
+    let entries = runs.map(|(run, suspect)| add(&mut ledger, run, suspect, true));
+    let with_data = entries.each_ref().map(|entry| entry.keeps_data);
+    assert_eq!(with_data, [false, false, false, true, false, false]);
+    let kept = entries.map(|entry| entry.is_kept);
+    assert_eq!(kept, [false, true, false, true, false, true]);
+    let hunt = ledger.record(SECOND);
+    let finds = hunt.finds.iter();
+    let finds: Vec<_> = finds
+        .map(|find| (find.pattern.as_deref(), find.runs, find.folder.as_str()))
+        .collect();
+    assert_eq!(
+        finds,
+        [
+            (Some("one"), 2, "runs/4"),
+            (Some("two"), 1, "runs/6"),
+            (None, 2, "runs/2")
+        ]
+    );
+    assert!(
+        hunt.reason.starts_with("violation\n2 finds: 3 of 6 runs failed"),
+        "{}",
+        hunt.reason
+    );
+    let undecided = [(); 5].map(|()| add(&mut ledger, INCONCLUSIVE, 0, true).is_kept);
+    assert_eq!(undecided, [true, true, true, false, false]);
+}
+
+/// A ledger from the file that this one would leave.
+fn resumed(ledger: &Ledger, elapsed: Duration) -> Ledger {
+    let text = serde_json::to_string(&ledger.record(elapsed)).unwrap();
+    Ledger::new(serde_json::from_str(&text).unwrap(), 40 * SECOND)
+}
+
+#[test]
+fn runs_under_way_are_repeated_first_with_their_time_and_counted_once() {
+    let mut before = ledger();
+    add(&mut before, PASS, 0, true);
+    assert_eq!(before.next_run(3 * SECOND), Some((2, 102)));
+    add(&mut before, VIOLATION, 0, true);
+    assert_eq!(before.next_run(5 * SECOND), Some((4, 104)));
+    // The second stop comes before run 4 has started again.
+    let mut between = resumed(&before, 10 * SECOND);
+    assert_eq!(between.next_run(10 * SECOND), Some((2, 102)));
+    let mut after = resumed(&between, 11 * SECOND);
+    assert_eq!(after.time_for_load(30 * SECOND), Some(25 * SECOND));
+    for run in [VIOLATION, PASS, PASS] {
+        assert!(!add(&mut after, run, 0, true).is_kept);
+    }
+    let hunt = after.record(20 * SECOND);
+    assert_eq!(
+        Vec::from_iter(hunt.runs.iter().map(|run| run.seed)),
+        [101, 102, 103, 104, 105]
+    );
+    assert_eq!(
+        (
+            hunt.counts.runs(),
+            hunt.counts.situations[0].count,
+            hunt.finds[0].runs
+        ),
+        (5, 10, 2)
+    );
+    let checkpoint = hunt.checkpoint.unwrap();
+    assert_eq!(
+        (checkpoint.open_runs, checkpoint.lost),
+        (vec![], nanos(8 * SECOND))
+    );
+}
+
+#[test]
+fn only_a_search_that_was_cut_short_is_repeated() {
+    let mut before = ledger();
+    for (find, is_interrupted) in [false, true].into_iter().enumerate() {
+        add(&mut before, VIOLATION, find, true);
+        let budget = before.begin_shrinking(find, 100 * SECOND, false).unwrap();
+        before.end_shrinking(find, search(budget, 10 * SECOND, is_interrupted));
+    }
+    let mut after = resumed(&before, 30 * SECOND);
+    assert_eq!(after.next_left_to_shrink(), Some((1, "runs/2".to_owned())));
+    assert_eq!(after.next_left_to_shrink(), None);
+    assert_eq!(after.begin_shrinking(1, 100 * SECOND, true), Some(30 * SECOND));
+    assert!(
+        resumed(&after, 31 * SECOND).next_left_to_shrink().is_some(),
+        "killed during the search"
+    );
+}
+
+#[test]
+fn a_resumed_hunt_refuses_another_version_of_its_store() {
+    let mut ledger = ledger();
+    ledger.name_store("etcd 3.4.23".to_owned()).unwrap();
+    ledger.hunt.counts.resumed = 1;
+    ledger.name_store("etcd".to_owned()).unwrap();
+    assert!(
+        ledger
+            .name_store("etcd 3.5.0".to_owned())
+            .unwrap_err()
+            .contains("began in etcd 3.4.23")
+    );
+}
+
+#[test]
+fn record_and_page_do_not_grow_with_the_runs() {
+    let mut ledger = ledger();
+    let mut sizes_after = |rounds| {
+        for (run, round) in [PASS, VIOLATION, ALLOWED, INCONCLUSIVE]
+            .into_iter()
+            .cycle()
+            .zip(0..rounds)
+        {
+            add(&mut ledger, run, round % 3, true);
+        }
+        let hunt = ledger.record(SECOND);
+        [
+            serde_json::to_string(&hunt).unwrap().len(),
+            reports::render_hunt(&hunt).len(),
+            ledger.under_way.len(),
+        ]
+    };
+    let (early, late) = (sizes_after(250), sizes_after(750));
+    // Only numbers get longer.
+    assert!(
+        early.iter().zip(late).all(|(early, late)| late < early + 50),
+        "{early:?}, {late:?}"
+    );
+}
+
+#[test]
+fn runs_and_shrinking_keep_to_the_time() {
+    let mut ledger = ledger();
+    add(&mut ledger, VIOLATION, 0, true);
+    assert_eq!(ledger.time_for_load(30 * SECOND), Some(25 * SECOND));
+    assert_eq!(
+        ledger.time_for_load(19 * SECOND),
+        None,
+        "too short for its episodes"
+    );
+    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(20 * SECOND));
+    ledger.end_shrinking(0, search(20 * SECOND, 16 * SECOND, false));
+    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(12 * SECOND));
+    assert_eq!(ledger.begin_shrinking(0, 5 * SECOND, true), Some(5 * SECOND));
+    assert_eq!(ledger.begin_shrinking(0, Duration::ZERO, true), None);
+    let why = NotShrunk::HuntOver;
+    assert_eq!(ledger.hunt.finds[0].reproduction, Reproduction::NotTried { why });
+}

@@ -1,0 +1,89 @@
+//! What a run does not draw although its store and its place offer it, because a correct store need not survive it.
+//!
+//! The rule that refuses an episode also has the sentence by which a hunt names the gap.
+
+use super::limits::Limits;
+use crate::fault::episode::{Episode, NodeSelector};
+use crate::fault::{Data, NodeEffects};
+use crate::store::Capability;
+
+pub(super) struct Exclusion {
+    /// What is never drawn.
+    pub(super) what: &'static str,
+    /// Why, or what would allow it.
+    pub(super) why: &'static str,
+    /// What a store has to offer for the exclusion to be worth naming.
+    pub(super) concerns: Capability,
+    pub(super) applies: fn(&Limits<'_>) -> bool,
+    pub(super) refuses: fn(&Limits<'_>, &Episode) -> bool,
+}
+
+pub(super) const EXCLUSIONS: &[Exclusion] = &[
+    Exclusion {
+        what: "a fault of a clock with `lease-reads`",
+        why: "a lease does not survive a jump, and even a small drift ends with one",
+        concerns: Capability::Clocks,
+        applies: |limits| stores::raft::relies_on_clocks(&limits.scenario.cluster.settings()),
+        refuses: |_, episode| has(episode, |effects| effects.skews_clocks),
+    },
+    Exclusion {
+        what: "damaged files, failed syncs, and a node that is restored from a backup",
+        why: "the store file does not say `survives_damage`",
+        concerns: Capability::Kill,
+        applies: |limits| !limits.store.survives_damage,
+        refuses: |limits, episode| episode.steps.iter().any(|step| limits.alters_data(step)),
+    },
+    Exclusion {
+        what: "damage to another node than n1",
+        why: "a majority has to keep all its data",
+        concerns: Capability::Kill,
+        applies: |limits| limits.store.survives_damage,
+        refuses: |limits, episode| {
+            let is_damaged_role = |who: &NodeSelector| matches!(who, NodeSelector::Role(role) if role == "d");
+            let mut altering = episode.steps.iter().filter(|step| limits.alters_data(step));
+            altering.any(|step| !step.sides().flat_map(|side| &side.0).all(is_damaged_role))
+        },
+    },
+    Exclusion {
+        what: "a restore from a backup beside any fault but a transfer or a snapshot",
+        why: "only a node that has witnessed the lost writes can tell that a copy is old",
+        concerns: Capability::Copies,
+        applies: |limits| limits.store.survives_damage,
+        refuses: |_, episode| {
+            has(episode, |effects| effects.data == Data::Restored)
+                && episode.steps.iter().filter(|step| step.kind.is_lasting()).count() > 1
+        },
+    },
+    Exclusion {
+        what: "a removal in one episode with damage, or with a move to another address",
+        why: "together, they could leave no majority that has all data and can be reached",
+        concerns: Capability::Removal,
+        applies: |_| true,
+        refuses: |limits, episode| {
+            has(episode, |effects| effects.removes_member) && limits.endangers_removal(episode)
+        },
+    },
+    Exclusion {
+        what: "the end of a process while more than a minority is disturbed",
+        why: "the store file says `survives_total_outages: false`",
+        concerns: Capability::Kill,
+        applies: |limits| !limits.store.survives_total_outages,
+        refuses: |limits, episode| !limits.leaves_a_majority(episode),
+    },
+    Exclusion {
+        what: "slow links or disks throughout a run",
+        why: "the store file says `survives_delays: false`",
+        concerns: Capability::PeerLinks,
+        applies: |limits| !limits.store.survives_delays,
+        // No background is drawn.
+        refuses: |_, _| false,
+    },
+];
+
+/// Whether a step of the episode has such effects.
+pub(super) fn has(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
+    episode
+        .steps
+        .iter()
+        .any(|step| is_meant(step.kind.node_effects()))
+}
