@@ -89,7 +89,7 @@ fn included_scenarios_run_on_other_stores() {
             &scenario.workload.scans,
             &scenario.workload.sessions,
         ];
-        assert_eq!(auxiliary_clients.map(|count| count.value), [0, 0, 0]);
+        assert_eq!(auxiliary_clients.map(|count| count.value), [1, 1, 0]);
         assert_eq!(own.workload.watches.value, 1);
         assert_eq!(parse(&scenario.to_yaml()), scenario);
     }

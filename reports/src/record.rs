@@ -5,6 +5,7 @@
 //! | `manifest.json` | [`Manifest`] | command, machine, seed and configuration |
 //! | `history.jsonl` | [`Event`] a line | every operation: invocation and completion, in Jepsen's model |
 //! | `observations.jsonl` | [`Observation`] a line | scans, watches, and responses to resent writes |
+//! | `answers.jsonl` | | further responses to watches, scans and sessions, and those to an operator |
 //! | `transactions.jsonl` | | every transaction over several keys, if the run had any |
 //! | `latency.hlog` | HdrHistogram interval log | latencies in nanoseconds, with a tag per operation, outcome and measure |
 //! | `load.json` | [`Load`] | counts and percentiles, in total and per interval |

@@ -50,19 +50,6 @@ impl Outcome {
 }
 
 impl Counters {
-    /// Runs a call and counts its outcome. If the client disconnects, the future is dropped and the outcome counts as
-    /// unknown.
-    pub(crate) async fn count<T>(
-        self: &Arc<Self>,
-        operation: Operation,
-        call: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Status> {
-        let mut guard = self.begin(operation);
-        let answer = call.await;
-        guard.set_outcome(&answer);
-        answer
-    }
-
     /// Counts an operation when the returned guard is dropped, as unknown unless its outcome was set.
     pub(crate) fn begin(self: &Arc<Self>, operation: Operation) -> RequestGuard {
         RequestGuard {

@@ -61,6 +61,8 @@ pub use index::{IndexFault, IndexOrder};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use lost::{LostWrites, lost_writes};
 pub use observed::check_observations;
+#[doc(hidden)]
+pub use observed::{Basis, Indexes, check_answers};
 pub use record::{Check, CheckStatus, Outcome, Verdict, Witness};
 
 /// The data types that a key can have.

@@ -1,5 +1,6 @@
 //! Leadership transfers and snapshots on request. A fault either waits for them, or lets them go on beside the schedule.
 
+use record::answers::OperatorRequest;
 use record::{Evidence, Nanos, evidence_of};
 use server::clock::TICK;
 use server::raft::Index;
@@ -94,8 +95,11 @@ impl Simulation {
             let (name, id) = (self.name(node), self.world.machines[node].id);
             let leader = joining::leader(&self.world).map(|(leader, _)| leader);
             let begun = leader.and_then(|leader| {
+                let request = OperatorRequest::Transfer(self.world.member_name(id));
                 self.world
-                    .with(leader, |node, actions| node.transfer(id, actions))
+                    .call_as_operator(leader, request, |node, request, actions| {
+                        node.transfer(id, request, actions)
+                    })
             });
             if begun == Some(true) {
                 goals.push(Goal::Leads(node));
@@ -123,7 +127,7 @@ impl Simulation {
         let goals = nodes.iter().map(goal).collect();
         for &node in nodes {
             self.world
-                .with(node, |node, actions| node.request_snapshot(actions));
+                .call_as_operator(node, OperatorRequest::Snapshot, Node::request_snapshot);
             self.world.notify(ObservedEvent::Snapshot(node));
         }
         let until = self.world.now + RESPONSE_TIMEOUT;

@@ -9,6 +9,7 @@ use engine::auxiliary::{
 use prost::Message as _;
 use proto::raft::ResponseHeader;
 use proxy::Stream;
+use record::answers::Answer;
 use record::{Nanos, Observation};
 use server::raft::{Index, Term};
 use server::simulation::{NodeRequest, ResultValue, UnaryRequest, failure_status, header};
@@ -29,11 +30,11 @@ type Respond = Box<dyn FnOnce(Option<ResponseHeader>, ResultValue) -> Result<Res
 #[derive(Default)]
 pub(super) struct Auxiliary {
     clients: Vec<Client>,
-    request_timeout: Nanos,
     calls: u32,
     /// Buffer, kept for its memory.
     reports: Vec<Report>,
     pub(super) observations: Vec<Observation>,
+    pub(super) answers: Vec<Answer>,
 }
 
 struct Client {
@@ -51,6 +52,8 @@ enum State {
     Calling,
     /// The client waits for a message, or for the end of a pause.
     Waiting,
+    /// The client does not read its stream.
+    Holding,
     Done,
     /// A session that did not finish in time.
     Abandoned,
@@ -62,6 +65,8 @@ struct Call {
     respond: Option<Respond>,
     /// The responses that the node has sent. They arrive in this order, as on a connection.
     in_transit: VecDeque<Result<Response, Status>>,
+    /// How many of these have arrived, but were not read yet.
+    unread: usize,
     /// A response was lost, so nothing after it arrives.
     is_broken: bool,
 }
@@ -78,7 +83,6 @@ impl Auxiliary {
         });
         Auxiliary {
             clients: clients.collect(),
-            request_timeout: config.timeout.as_nanos() as Nanos,
             ..Auxiliary::default()
         }
     }
@@ -119,6 +123,14 @@ impl Auxiliary {
     }
 }
 
+impl Client {
+    fn next_unread(&mut self) -> StepResult {
+        let call = self.call.as_mut().filter(|_| self.state != State::Holding)?;
+        call.unread = call.unread.checked_sub(1)?;
+        call.in_transit.pop_front()
+    }
+}
+
 fn client_of(ticket: Ticket) -> usize {
     (ticket & (AUXILIARY - 1)) as usize
 }
@@ -138,7 +150,7 @@ impl World {
             State::Done | State::Abandoned => {}
             _ if self.now < client.deadline => self.set_timer(number),
             State::Calling => self.take_step(number, Some(Err(timed_out()))),
-            State::Waiting => self.take_step(number, None),
+            State::Waiting | State::Holding => self.take_step(number, None),
         }
     }
 
@@ -190,17 +202,26 @@ impl World {
 
     /// The next response of a call has arrived.
     pub(super) fn deliver_to_auxiliary(&mut self, ticket: Ticket) {
-        if let Some(result) = self
-            .auxiliary
-            .call(ticket)
-            .and_then(|call| call.in_transit.pop_front())
-        {
-            self.take_step(client_of(ticket), Some(result));
+        if let Some(call) = self.auxiliary.call(ticket) {
+            call.unread += 1;
+            self.read_arrived(client_of(ticket));
         }
     }
 
-    /// Gives a client the result of its last step, records what it has seen, and begins its next step.
+    /// Gives a client the result of its last step, and then what it has not read yet.
     fn take_step(&mut self, number: usize, result: StepResult) {
+        self.advance(number, result);
+        self.read_arrived(number);
+    }
+
+    fn read_arrived(&mut self, number: usize) {
+        while let Some(result) = self.auxiliary.clients[number].next_unread() {
+            self.advance(number, Some(result));
+        }
+    }
+
+    /// Gives a client one result, records what it has seen, and begins its next step.
+    fn advance(&mut self, number: usize, result: StepResult) {
         let (time, auxiliary) = (self.load_time(), &mut self.auxiliary);
         let step = auxiliary.clients[number]
             .rules
@@ -209,18 +230,21 @@ impl World {
             match report {
                 Report::Event(event) => self.clients.record(event, time),
                 Report::Observation(observation) => auxiliary.observations.push(observation),
+                Report::Answer(answer) => auxiliary.answers.push(answer),
             }
         }
         self.check_history();
-        if !matches!(step, Step::Receive(_)) {
+        if !matches!(step, Step::Receive(_) | Step::Hold(_)) {
             self.close_call(number);
         }
         let (state, limit) = match step {
             Step::Call(node, request) => {
                 self.begin_call(number, node, request);
-                (State::Calling, self.auxiliary.request_timeout)
+                let limit = self.auxiliary.clients[number].rules.draw_timeout();
+                (State::Calling, limit.as_nanos() as Nanos)
             }
             Step::Receive(limit) | Step::Sleep(limit) => (State::Waiting, limit.as_nanos() as Nanos),
+            Step::Hold(pause) => (State::Holding, pause.as_nanos() as Nanos),
             Step::Done => (State::Done, 0),
         };
         let client = &mut self.auxiliary.clients[number];
@@ -250,6 +274,7 @@ impl World {
             auxiliary::Request::Watch(watch) => (Request::Watch(watch), None),
             auxiliary::Request::Scan(scan) => unary(scan, Response::Scan),
             auxiliary::Request::OpenSession(open) => unary(open, Response::OpenSession),
+            auxiliary::Request::CloseSession(close) => unary(close, Response::CloseSession),
             auxiliary::Request::Get(get) => unary(get, Response::Get),
             auxiliary::Request::Put(put) => unary(put, Response::Put),
             auxiliary::Request::Delete(delete) => unary(delete, Response::Delete),
@@ -262,6 +287,7 @@ impl World {
             node,
             respond,
             in_transit: VecDeque::new(),
+            unread: 0,
             is_broken: false,
         });
         self.send_request(ticket, node, request);

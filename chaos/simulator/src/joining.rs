@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use record::answers::OperatorRequest;
 use record::requests::Act;
 use record::{CheckName, Evidence, Nanos, evidence_of};
 use server::raft::{Change, NodeId, RoleKind, Term};
@@ -149,7 +150,7 @@ impl JoiningNode {
         if was_removed {
             let (name, address) = (self.name.as_str().into(), self.name.as_str().into());
             let again = Change::AddLearner { name, address };
-            if world.with(leader, |node, actions| node.change(again, actions)) == Some(true) {
+            if send_change(world, leader, again) == Some(true) {
                 let sentence = format!("{} was removed, but may rejoin without its data", self.name);
                 world.report_violation(CheckName::Membership, sentence);
             }
@@ -210,13 +211,26 @@ fn may_change(world: &World, number: usize) -> bool {
 /// Requests a change from one node. Returns whether the node has begun the change.
 pub(super) fn request_change_at(world: &mut World, leader: usize, change: Change) -> bool {
     let may_change = may_change(world, leader);
-    let begun = world.with(leader, |node, actions| node.change(change, actions));
+    let begun = send_change(world, leader, change);
     if begun == Some(true) && !may_change {
         let name = world.machines[leader].name.clone();
         let sentence = format!("{name} begins a membership change before the previous one is safe");
         world.report_violation(CheckName::Membership, sentence);
     }
     begun == Some(true)
+}
+
+/// Whether the node has begun the change; `None` if it does not run.
+fn send_change(world: &mut World, node: usize, change: Change) -> Option<bool> {
+    let request = match &change {
+        Change::AddLearner { name, .. } => OperatorRequest::Add(name.to_string()),
+        Change::Promote(id) => OperatorRequest::Promote(world.member_name(*id)),
+        Change::Remove(id) => OperatorRequest::Remove(world.member_name(*id)),
+        other => unreachable!("the operator does not request {other:?}"),
+    };
+    world.call_as_operator(node, request, |node, request, actions| {
+        node.change(change, request, actions)
+    })
 }
 
 /// The leader of the latest term, and whether its newest configuration is committed.

@@ -29,6 +29,7 @@ mod network;
 mod node;
 mod node_selector;
 mod observer;
+mod operator_calls;
 mod oracle;
 mod panics;
 mod peer_messages;

@@ -119,6 +119,9 @@ impl World {
             }
             self.send_response(node, ticket, term, reply);
         });
+        consume(&mut actions.admin_replies, |(request, term, reply)| {
+            self.answer_operator(node, request, term, reply);
+        });
         consume(&mut actions.snapshots, |peer| self.send_snapshot(node, peer));
         if let Some(bytes) = actions.write.take() {
             self.write(node, bytes);

@@ -8,6 +8,7 @@ use checker::IndexOrder;
 use engine::auxiliary::AuxiliaryConfig;
 use engine::groups::Group;
 use engine::run::LoadConfig;
+use record::answers::Answer;
 use record::percentiles::Latencies;
 use record::sample_log::SampleLog;
 use record::{Event, Halt, Load, Messages, Nanos, Observation};
@@ -83,6 +84,8 @@ pub struct Observed {
     pub events: Vec<Event>,
     /// What watches, scans and sessions have seen.
     pub observations: Vec<Observation>,
+    /// The further responses to these clients.
+    pub answers: Vec<Answer>,
     /// The counts of the load.
     pub load: Load,
     /// The response times of the load's successful operations.
@@ -259,6 +262,7 @@ impl Simulation {
         Observed {
             events: world.take_events(),
             observations: world.auxiliary.observations,
+            answers: world.auxiliary.answers,
             load: Load {
                 counts: world.clients.counts,
                 planned: world.clients.planned,

@@ -36,6 +36,8 @@ const EVENTS_PER_SECOND_MAX: u32 = 300_000;
 const EVENTS_PER_REQUEST: u32 = 50;
 /// Samples between two updates of the leader that client groups follow: as seldom as in real runs.
 const SAMPLES_PER_LEADER_UPDATE: u64 = 2;
+/// How often the operator asks for the members.
+const SAMPLES_PER_LIST_OF_MEMBERS: u64 = 10;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
 /// Size of a message without its entries.
@@ -449,6 +451,9 @@ impl World {
         }
         if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
             self.clients.follow_leader(self.samples.leader());
+        }
+        if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LIST_OF_MEMBERS) {
+            self.list_members();
         }
         self.observer.check_stop();
     }

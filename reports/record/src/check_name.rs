@@ -56,6 +56,8 @@ check_names! {
     Scans = "scans",
     /// A resent write takes effect once.
     ExactlyOnce = "exactly_once",
+    /// The responses to an operator's requests agree with each other, and with the history.
+    OperatorAnswers = "operator_answers",
     /// Reads return only what was written to their key.
     Integrity = "integrity",
     /// No violation rests on an answer that the client of a store file may have misread.

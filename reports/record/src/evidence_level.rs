@@ -46,13 +46,14 @@ impl EvidenceLevel {
                 Self::History
             }
             C::MutualExclusion | C::FencingTokens | C::Isolation | C::LostAppends => Self::History,
+            // At the level `all`, these checks use indexes too.
+            C::Watches | C::Scans | C::ExactlyOnce | C::OperatorAnswers => Self::History,
             C::LockExpiry => Self::Service,
             // These checks find no violation, but tell whether a run counts.
             C::History | C::Complete | C::Adapter | C::FaultsEffective | C::Traffic => Self::History,
             C::NoCrashes | C::RecoversWithin | C::ServesAgain => Self::Service,
             C::ServesClients | C::NodesServe | C::RequestsFinish | C::Latency => Self::Service,
-            // These checks order changes by the indexes in the responses.
-            C::IndexOrder | C::Watches | C::Scans | C::ExactlyOnce => Self::All,
+            C::IndexOrder => Self::All,
             C::OneLeaderPerTerm
             | C::LogMatching
             | C::LeaderCompleteness

@@ -9,6 +9,7 @@
 //!
 //! This crate has no network access and no async code.
 
+pub mod answers;
 mod causes;
 mod check_name;
 #[cfg(feature = "runs")]

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use crate::Nanos;
+use crate::answers::OperatorLog;
 
 /// What is requested for a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub struct Request {
 
 /// All requests so far. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Requests(Arc<Mutex<Vec<Request>>>);
+pub struct Requests(Arc<Mutex<Vec<Request>>>, OperatorLog);
 
 impl Requests {
     /// Records the first attempt of a request.
@@ -64,6 +65,11 @@ impl Requests {
     /// All requests, in the order of their first attempts.
     pub fn all(&self) -> Vec<Request> {
         self.lock().clone()
+    }
+
+    /// The single attempts, with their responses.
+    pub fn calls(&self) -> &OperatorLog {
+        &self.1
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Request>> {

@@ -71,6 +71,9 @@ fn property_of(check: &Check) -> Option<&'static str> {
             "A scan shows all keys as they were at one moment, which is not before the request."
         }
         CheckName::ExactlyOnce => "A write takes effect only once, however often a client has to send it.",
+        CheckName::OperatorAnswers => {
+            "A request of an operator that is answered as done has taken effect, and one that is refused has not."
+        }
         CheckName::MutualExclusion => {
             "Until a client releases its lock or the lock's time to live ends, no other client gets it."
         }

@@ -10,19 +10,17 @@ use proto::raft::{
     GetRequest, GetResponse, KeyValue, OpenSessionRequest, OpenSessionResponse, PutRequest, PutResponse,
     ResponseHeader, ScanRequest, ScanResponse, Stamp, WatchRequest, WatchResponse,
 };
-use proto::storage::{self, Command, command::Kind};
-use tokio::time::Instant;
+use proto::storage::{self, command::Kind};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::refusal::{check_length, check_session, failure_status};
+use super::refusal::{check_length, failure_status};
 use super::single::{UnaryRequest, write, written};
 use super::{KEY_BYTES_MAX, batch, deadline, watch};
 use crate::counters::{Counters, Operation};
 use crate::kv::{Applied, Reply, Scanned, Versioned};
-use crate::node::{Answer, Handle, NodeRequest, Query, Read, ResultValue, header};
+use crate::node::{Handle, NodeRequest, Query, Read, ResultValue};
 use crate::problems::Problems;
-use crate::raft::Term;
 
 /// Most keys in one response of a scan, if they fit into [`SCAN_BYTES_MAX`].
 const SCAN_KEYS_MAX: u32 = 1000;
@@ -54,25 +52,11 @@ impl KeyValueHandler {
         }
     }
 
-    fn header(&self, term: Term) -> Option<ResponseHeader> {
-        header(&self.node_id, term)
-    }
-
     async fn single<C: UnaryRequest>(&self, request: Request<C>) -> Result<Response<C::Response>, Status> {
         let deadline = deadline::of(request.metadata());
         let (request, call) = self.begin(request.into_inner())?;
         let result = self.node.request(request, deadline).await;
         self.finish::<C>(call, result).map(Response::new)
-    }
-
-    async fn write(&self, kind: Kind, deadline: Option<Instant>) -> Result<Answer<Applied>, Status> {
-        let command = Command {
-            kind: Some(kind),
-            ..Command::default()
-        };
-        let answer = self.node.write(command, deadline).await.map_err(failure_status)?;
-        check_session(&answer.value.reply)?;
-        Ok(answer)
     }
 }
 
@@ -152,23 +136,30 @@ impl UnaryRequest for OpenSessionRequest {
     }
 }
 
-impl KeyValueHandler {
-    async fn close_session_now(
-        &self,
-        request: Request<CloseSessionRequest>,
-    ) -> Result<Response<CloseSessionResponse>, Status> {
-        let deadline = deadline::of(request.metadata());
-        let session_id = request.into_inner().session_id;
+impl UnaryRequest for CloseSessionRequest {
+    type Response = CloseSessionResponse;
+    const OPERATION: Operation = Operation::Write;
+
+    fn into_node_request(self) -> Result<(NodeRequest, String), Status> {
+        let session_id = self.session_id;
         let close = Kind::CloseSession(storage::CloseSession { session_id });
-        let Answer { term, value: closed } = self.write(close, deadline).await?;
+        Ok((write(close, None), String::new()))
+    }
+
+    fn respond(
+        header: Option<ResponseHeader>,
+        _: String,
+        answered: ResultValue,
+    ) -> Result<CloseSessionResponse, Status> {
+        let closed = written(answered)?;
         let Reply::SessionClosed { existed } = closed.reply else {
             return Err(stamp_reused(&closed));
         };
-        Ok(Response::new(CloseSessionResponse {
-            header: self.header(term),
+        Ok(CloseSessionResponse {
+            header,
             index: closed.index,
             existed,
-        }))
+        })
     }
 }
 
@@ -231,9 +222,7 @@ impl KeyValueService for KeyValueHandler {
         &self,
         request: Request<CloseSessionRequest>,
     ) -> Result<Response<CloseSessionResponse>, Status> {
-        self.counters
-            .count(Operation::Write, self.close_session_now(request))
-            .await
+        self.single(request).await
     }
 
     async fn get_cluster_status(

@@ -35,11 +35,10 @@ pub(crate) use status::role;
 use std::sync::Arc;
 
 use proto::raft::{Consistency, DumpStateResponse, GetClusterStatusResponse, GetMembershipResponse};
-use proto::storage::Command;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::kv::{Applied, Events, TooOld};
+use crate::kv::{Events, TooOld};
 use crate::raft::{Index, Term};
 
 /// Client requests, or batches of them, queued for the node. Further ones are refused. The replica limits how many operations wait.
@@ -87,16 +86,6 @@ impl Handle {
             Failure::dropped(is_write),
         )
         .await?
-    }
-
-    /// Replicates a command through the log.
-    pub(crate) async fn write(
-        &self,
-        command: Command,
-        deadline: Option<Instant>,
-    ) -> Result<Answer<Applied>, Failure> {
-        let answer = self.request(NodeRequest::Write(command), deadline).await?;
-        Ok(answer.map(ResultValue::into_applied))
     }
 
     /// Reads with the given consistency.

@@ -1,27 +1,64 @@
-//! Checks watches, scans and retried writes against the operations on single keys.
+//! Holds the answers of watches, scans, sessions and operators' requests to what they say.
 //!
 //! - `watches`: every change is reported exactly once and in order, even if the stream breaks and resumes on another node.
-//! - `scans`: each scan returns a consistent snapshot that is not older than the request.
+//! - `scans`: each scan returns a consistent snapshot of its range that is not older than the request.
 //! - `exactly_once`: no write took effect twice, however often it was retried, and all responses to it are equal.
+//! - `operator_answers`: a change that is answered as done has happened, and one that is refused has not.
 //!
-//! Each observation is compared with the history and with all other observations. Changes are ordered by the Raft indexes in the
-//! responses: a correct store with correct indexes causes no contradictions.
+//! Each answer is compared with the history and with all other answers. Values and real time tell most: see [`timeline`] and
+//! [`sequence`]. The [`indexes`] in the responses tell the rest.
 
-mod known;
+mod finding;
+mod indexes;
+mod operators;
+mod refusals;
 mod scans;
-mod stamps;
+mod sequence;
+mod sessions;
+mod sources;
+mod timeline;
 mod watches;
 
 #[cfg(test)]
 mod tests;
 
-use record::{Change, Check, CheckName, CheckStatus, Nanos, Observation, Witness};
+use record::answers::Answer;
+use record::format::count;
+use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Observation, Witness};
 
-use self::known::KnownChanges;
-use self::scans::Scans;
-use self::watches::Watches;
-use super::witness::{display_value, seconds};
+use self::finding::{Finding, conclude};
+use self::sequence::Sequences;
+use self::sources::Sources;
+use self::timeline::Timeline;
 use crate::history::History;
+
+/// What the checks of answers may rely on.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct Basis<'a> {
+    /// What the indexes in the responses mean.
+    pub indexes: Indexes,
+    /// Whether the reads of the history show the state at some moment between their invocation and their response.
+    pub reads_are_fresh: bool,
+    /// As in [`check_observations`].
+    pub settled_at: Option<Nanos>,
+    /// Later answers are not judged.
+    pub until: Option<Nanos>,
+    /// What the nodes have reported. Like terms, they count only with indexes.
+    pub samples: &'a [NodeSample],
+}
+
+/// What the indexes in the responses mean.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Indexes {
+    /// Nothing: only values and real time count.
+    Unused,
+    /// Each is that of a change. For an absent key, it is that of its deletion.
+    OfChanges,
+    /// The same, but for an absent key it may be any index.
+    OfValues,
+}
 
 /// Runs the checks for which there are observations. `settled_at` is the time at which the run began to wait for its watches, if it
 /// did: each watch must then have reported all changes that were known before.
@@ -30,46 +67,115 @@ pub fn check_observations(
     observations: &[Observation],
     settled_at: Option<Nanos>,
 ) -> Vec<Check> {
-    if observations.is_empty() {
-        return Vec::new();
-    }
-    let mut known = KnownChanges::of(history);
-    // All observations are collected first, since each check compares with all of them.
-    let watches = Watches::read(&mut known, observations);
-    let scans = Scans::read(&mut known, observations);
-    let mut checks = Vec::new();
-    checks.extend(watches.map(|watches| watches.check(&known, settled_at)));
-    checks.extend(scans.map(|scans| scans.check(&known)));
-    checks.extend(stamps::check(&known, observations));
+    let basis = Basis {
+        indexes: Indexes::OfChanges,
+        reads_are_fresh: false,
+        settled_at,
+        until: None,
+        samples: &[],
+    };
+    check_answers(history, observations, &[], &basis)
+}
+
+/// Like [`check_observations`], with all further answers of a run.
+#[doc(hidden)]
+pub fn check_answers(
+    history: &History,
+    observations: &[Observation],
+    answers: &[Answer],
+    basis: &Basis<'_>,
+) -> Vec<Check> {
+    let sources = Sources::of(observations, answers, basis.until.unwrap_or(Nanos::MAX));
+    let has_clients = !observations.is_empty()
+        || answers
+            .iter()
+            .any(|answer| !matches!(answer, Answer::Operator(_)));
+    let mut checks = if has_clients {
+        check_clients(history, &sources, basis)
+    } else {
+        Vec::new()
+    };
+    checks.extend(operators::check(history, &sources.operators, basis));
     checks
 }
 
-/// Converts the result of a check: its detail, or a violation.
-fn to_check(name: CheckName, found: Result<String, Box<Witness>>) -> Check {
-    match found {
-        Ok(detail) => name.check(CheckStatus::Pass, detail),
-        Err(witness) => Check {
-            name: name.to_string(),
-            status: CheckStatus::Violation,
-            detail: format!("{}: {}", witness.key, witness.sentence),
-            witness: Some(*witness),
-        },
+/// The checks of the services that have answered. A finding by indexes comes first, because it names the entry.
+fn check_clients(history: &History, sources: &Sources<'_>, basis: &Basis<'_>) -> Vec<Check> {
+    let by_indexes = indexes::check(history, sources, basis);
+    let timeline = &Timeline::of(history, sources, basis.reads_are_fresh);
+    let untrue_error = |name| refusals::untrue(history, &sources.refusals, name);
+    let (sequences, by_values) = match Sequences::of(timeline, &sources.watches) {
+        Ok(sequences) => {
+            let finding = watches::check(timeline, &sequences, basis.settled_at);
+            (sequences, finding)
+        }
+        Err(witness) => (Sequences::default(), Some(Finding::Violation(witness))),
+    };
+    let mut checks = Vec::new();
+    let error = untrue_error(CheckName::Watches).map(Finding::Violation);
+    let findings: Vec<Finding> = [by_indexes.watches, by_values, error]
+        .into_iter()
+        .flatten()
+        .collect();
+    // An order that is wrong would accuse the scans.
+    let order = if findings.is_empty() {
+        sequences
+    } else {
+        Sequences::default()
+    };
+    if !(findings.is_empty() && sources.watches.is_empty()) {
+        checks.push(conclude(CheckName::Watches, findings, || {
+            watches::summary(&sources.watches, &order)
+        }));
     }
-}
-
-/// A change in a message: `k1 = v`, or `the delete of k1`.
-fn display_change(key: &str, value: Option<&str>) -> String {
-    match value {
-        Some(_) => format!("{key} = {}", display_value(value)),
-        None => format!("the delete of {key}"),
+    let violation = by_indexes
+        .scans
+        .or_else(|| scans::check(timeline, &order, sources));
+    let violation = violation.or_else(|| untrue_error(CheckName::Scans));
+    if violation.is_some() || !sources.scans.is_empty() {
+        checks.push(conclude(
+            CheckName::Scans,
+            violation.map(Finding::Violation),
+            || scans::summary(&sources.scans),
+        ));
     }
+    let violation = by_indexes
+        .exactly_once
+        .or_else(|| untrue_error(CheckName::ExactlyOnce));
+    checks.extend(exactly_once(timeline, sources, basis.indexes, violation));
+    checks
 }
 
-fn display_reported(reported: &Change) -> String {
-    display_change(&reported.key, reported.value.as_deref())
-}
-
-/// A node and a time in a message: `n1 at 3.2 s`.
-fn node_at(node: &str, time: Nanos) -> String {
-    format!("{node} at {}", seconds(time))
+/// `None` if there was no write in a session, and no `violation` was found elsewhere.
+fn exactly_once(
+    timeline: &Timeline<'_>,
+    sources: &Sources<'_>,
+    indexes: Indexes,
+    violation: Option<Box<Witness>>,
+) -> Option<Check> {
+    let name = CheckName::ExactlyOnce;
+    let retries = match violation.or_else(|| sessions::untrue_answer(timeline, &sources.sessions)) {
+        Some(witness) => Err(witness),
+        None if sources.stamped.is_empty() => return None,
+        None => sessions::agree(timeline.history, &sources.stamped, indexes),
+    };
+    Some(match retries {
+        Err(witness) => conclude(name, [Finding::Violation(witness)], String::new),
+        Ok(0) => name.check(
+            CheckStatus::Inconclusive,
+            "no write got more than one response".to_owned(),
+        ),
+        Ok(retries) => {
+            let twice = if indexes == Indexes::Unused {
+                ""
+            } else {
+                "; no write took effect twice"
+            };
+            let detail = format!(
+                "{} to retried writes, all equal to the first one{twice}",
+                count(retries, "response")
+            );
+            name.check(CheckStatus::Pass, detail)
+        }
+    })
 }

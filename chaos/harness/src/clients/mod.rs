@@ -14,14 +14,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use engine::auxiliary::session_key;
-use engine::auxiliary::{AuxiliaryClient, AuxiliaryConfig};
+use engine::auxiliary::{Arguments, AuxiliaryClient, AuxiliaryConfig};
 use loadgen::RunClock;
+use record::answers::Answer;
 use reports::record::{Event, Observation};
+use stores::target::RangeClient;
 use tokio::sync::watch as state;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::connected::{Connected, connect};
+use self::connected::{Connected, Node, connect};
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]
@@ -45,6 +47,19 @@ pub trait EventSink: Send + Sync + 'static {
 
     /// Records any other observation.
     fn observe(&self, observation: Observation);
+}
+
+/// Records the responses that are neither events nor observations.
+pub(crate) type AnswerSink = Arc<dyn Fn(Answer) + Send + Sync>;
+
+/// All about the clients of a run, but their nodes.
+pub(crate) struct Setup<'a> {
+    /// What all their keys begin with.
+    pub(crate) prefix: &'a str,
+    pub(crate) config: AuxiliaryConfig,
+    /// The client for the node at an address, if the store has a protocol of its own.
+    pub(crate) ranges: &'a dyn Fn(&str) -> Option<Box<dyn RangeClient>>,
+    pub(crate) answers: AnswerSink,
 }
 
 /// The running clients. Dropping this stops them.
@@ -75,6 +90,29 @@ impl Clients {
         clock: RunClock,
         sink: Arc<dyn EventSink>,
     ) -> Clients {
+        let config = AuxiliaryConfig {
+            watches: config.watches,
+            scans: config.scans,
+            sessions: config.sessions,
+            timeout: config.timeout,
+            seed: config.seed,
+            arguments: Arguments::Fixed,
+        };
+        let setup = Setup {
+            prefix,
+            config,
+            ranges: &|_| None,
+            answers: Arc::new(drop),
+        };
+        Clients::start_with(&setup, nodes, clock, sink)
+    }
+
+    pub(crate) fn start_with(
+        setup: &Setup<'_>,
+        nodes: &[(String, String)],
+        clock: RunClock,
+        sink: Arc<dyn EventSink>,
+    ) -> Clients {
         let (stopping, stop_requested) = state::channel(false);
         let mut clients = Clients {
             stopping,
@@ -82,24 +120,18 @@ impl Clients {
             progress: Vec::new(),
             _others: JoinSet::new(),
         };
-        let config = AuxiliaryConfig {
-            watches: config.watches,
-            scans: config.scans,
-            sessions: config.sessions,
-            timeout: config.timeout,
-            seed: config.seed,
+        let node = |(_, address): &(String, String)| match (setup.ranges)(address) {
+            Some(client) => Node::Other(client),
+            None => Node::Reference(connect(address, setup.config.timeout)),
         };
         let names: Vec<String> = nodes.iter().map(|(name, _)| name.clone()).collect();
-        for client in AuxiliaryClient::all(&config, prefix, &names) {
+        for client in AuxiliaryClient::all(&setup.config, setup.prefix, &names) {
             let (progress, received) = state::channel(0);
             clients.progress.extend(client.watched_up_to().map(|_| received));
             let mut connected = Connected {
                 client,
-                nodes: nodes
-                    .iter()
-                    .map(|(_, address)| connect(address, config.timeout))
-                    .collect(),
-                request_timeout: config.timeout,
+                nodes: nodes.iter().map(node).collect(),
+                answers: Arc::clone(&setup.answers),
                 clock,
                 sink: Arc::clone(&sink),
                 stopping: stop_requested.clone(),

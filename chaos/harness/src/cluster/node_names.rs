@@ -1,6 +1,7 @@
 //! The names of external nodes: the run calls them `n1`, `n2` and so on, in the order of their hosts, but they have
 //! names of their own.
 
+use record::answers::Answer;
 use record::place_of_member;
 use reports::record::{Event, NodeSample, Observation};
 
@@ -60,6 +61,21 @@ impl NodeNames {
             Observation::Watch(message) => &mut message.node,
             Observation::Scan(answer) => &mut answer.node,
             Observation::Stamped(answer) => &mut answer.node,
+        };
+        if let Some(in_run) = self.in_run(node) {
+            *node = in_run.to_owned();
+        }
+    }
+
+    /// The same for any other response to a client.
+    pub(crate) fn translate_answer(&self, answer: &mut Answer) {
+        let node = match answer {
+            Answer::Changes(message) => &mut message.node,
+            Answer::Page(page) => &mut page.node,
+            Answer::StaleScan(scan) => &mut scan.node,
+            Answer::Session(answer) => &mut answer.node,
+            Answer::Refusal(refusal) => &mut refusal.node,
+            Answer::WatchOpened(_) | Answer::Operator(_) => return,
         };
         if let Some(in_run) = self.in_run(node) {
             *node = in_run.to_owned();

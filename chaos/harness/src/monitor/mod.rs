@@ -102,7 +102,8 @@ impl Monitor {
         self.events.note(kind, node, self.now());
     }
 
-    fn now(&self) -> Nanos {
+    /// The time of the run.
+    pub(crate) fn now(&self) -> Nanos {
         self.clock.map_or(0, |clock| clock.now())
     }
 

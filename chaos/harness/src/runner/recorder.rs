@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use loadgen::{EventWatch, HistoryTarget, Outputs, RunClock};
+use record::answers::Answer;
 use reports::record::{Event, HistoryWriter, LineWriter, Observation, RecordError, RunFolder};
 
 use super::failure::Failure;
@@ -22,6 +23,8 @@ struct RecorderState {
     events: Vec<Event>,
     observation_writer: LineWriter<Observation>,
     observations: Vec<Observation>,
+    /// These are written with the verdict.
+    answers: Vec<Answer>,
     /// The first error that could not be returned at once.
     first_error: Option<RecordError>,
 }
@@ -33,6 +36,7 @@ impl Recorder {
             events: Vec::new(),
             observation_writer: folder.observation_writer()?,
             observations: Vec::new(),
+            answers: Vec::new(),
             first_error: None,
         }))))
     }
@@ -62,6 +66,10 @@ impl Recorder {
         Ok(())
     }
 
+    pub(super) fn take_answers(&self) -> Vec<Answer> {
+        std::mem::take(&mut self.lock().answers)
+    }
+
     /// Completes the files and returns everything, with events in order of time.
     pub(super) fn finish(self) -> Result<(Vec<Event>, Vec<Observation>), RecordError> {
         let mut state = self.lock();
@@ -87,6 +95,13 @@ pub(super) struct ClientRecorder {
     pub(super) clock: RunClock,
     /// Translates the nodes' own names, which the clients use too, into their names in the record.
     pub(super) own_names: NodeNames,
+}
+
+impl ClientRecorder {
+    pub(super) fn answer(&self, mut answer: Answer) {
+        self.own_names.translate_answer(&mut answer);
+        self.recorder.lock().answers.push(answer);
+    }
 }
 
 impl EventSink for ClientRecorder {

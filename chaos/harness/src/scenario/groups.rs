@@ -8,6 +8,7 @@ use serde::de::{self, Unexpected, Visitor};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::model::Arguments;
 use super::{Mix, Rate, Spanned, Target, Workload};
 use crate::syntax::Time;
 
@@ -119,7 +120,8 @@ impl Serialize for Workload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let single = 4 + usize::from(self.rate.is_some()) + usize::from(self.fresh_keys.is_some());
         let beside = usize::from(self.locks.is_some()) + usize::from(self.transactions.is_some());
-        let length = 6 + beside + if self.groups.is_empty() { single } else { 1 };
+        let is_varied = self.arguments != Arguments::Fixed;
+        let length = 6 + usize::from(is_varied) + beside + if self.groups.is_empty() { single } else { 1 };
         let mut fields = serializer.serialize_struct("Workload", length)?;
         if self.groups.is_empty() {
             fields.serialize_field("mix", &self.mix)?;
@@ -141,6 +143,9 @@ impl Serialize for Workload {
         fields.serialize_field("watches", &self.watches)?;
         fields.serialize_field("scans", &self.scans)?;
         fields.serialize_field("sessions", &self.sessions)?;
+        if is_varied {
+            fields.serialize_field("arguments", &self.arguments)?;
+        }
         if let Some(locks) = &self.locks {
             fields.serialize_field("locks", locks)?;
         }

@@ -21,7 +21,7 @@
 //!   value_size: 64                           # bytes
 //!   timeout: 1s
 //!   reads: linearizable                      # or `serializable`: the contacted node's state, maybe stale
-//!   watches: 1                               # auxiliary clients, for `raft` only: they watch,
+//!   watches: 1                               # auxiliary clients, if the store has them: they watch,
 //!   scans: 1                                 # scan,
 //!   sessions: 1                              # or write in sessions and retry
 //! duration: 30s

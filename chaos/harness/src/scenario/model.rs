@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use engine::auxiliary::{self, AuxiliaryConfig};
 use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -119,12 +120,14 @@ pub struct Workload {
     /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
     /// linearizable.
     pub reads: Reads,
-    /// Number of auxiliary clients that watch all keys. Only `raft` supports them.
+    /// Number of auxiliary clients that watch all keys. Only `raft` and `etcd` support them.
     pub watches: Spanned<u32>,
-    /// Number of auxiliary clients that scan ranges of keys. Only `raft` supports them.
+    /// Number of auxiliary clients that scan ranges of keys. Only `raft` and `etcd` support them.
     pub scans: Spanned<u32>,
     /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
     pub sessions: Spanned<u32>,
+    /// How the auxiliary clients choose the arguments of their requests.
+    pub(crate) arguments: Arguments,
     /// Clients that compete for locks, in a store that has them; `{}` for the defaults. By default there are none.
     #[serde(
         skip_serializing_if = "Option::is_none",
@@ -137,6 +140,17 @@ pub struct Workload {
         deserialize_with = "Transactions::even_if_empty"
     )]
     pub(crate) transactions: Option<Spanned<Transactions>>,
+}
+
+/// How the auxiliary clients choose the arguments of their requests.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Arguments {
+    /// A few ordinary values.
+    #[default]
+    Fixed,
+    /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API.
+    Varied,
 }
 
 /// Weights of the operations, relative to their sum. An operation that a mix leaves out has the weight 0.
@@ -275,6 +289,23 @@ impl Workload {
         ]
     }
 
+    /// The auxiliary clients of a run.
+    pub(crate) fn auxiliary_config(&self, seed: u64) -> AuxiliaryConfig {
+        AuxiliaryConfig {
+            watches: self.watches.value,
+            scans: self.scans.value,
+            sessions: self.sessions.value,
+            timeout: self.timeout.0,
+            seed,
+            arguments: match self.arguments {
+                Arguments::Fixed => auxiliary::Arguments::Fixed,
+                Arguments::Varied => auxiliary::Arguments::Varied {
+                    value_bytes_max: self.value_size.value,
+                },
+            },
+        }
+    }
+
     /// Removes the auxiliary clients that are not offered.
     pub(super) fn retain_clients(&mut self, is_offered: &dyn Fn(Capability) -> bool) {
         for (capability, count) in [
@@ -390,6 +421,7 @@ impl Default for Workload {
             watches: 1.into(),
             scans: 1.into(),
             sessions: 1.into(),
+            arguments: Arguments::Fixed,
             locks: None,
             transactions: None,
         }

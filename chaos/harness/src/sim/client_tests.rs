@@ -4,6 +4,7 @@
 
 use record::{CheckName, CheckStatus, EventKind, Function};
 use server::mutants::{Mutant, plant_here};
+use server::simulation::Bug;
 
 use super::*;
 
@@ -66,6 +67,31 @@ fn the_correct_store_passes_with_all_clients_and_a_seed_repeats_the_run() {
         );
         assert_eq!(run.trace, from_outside(&scenario, seed).trace);
     }
+}
+
+#[test]
+fn the_correct_store_passes_with_varied_arguments_and_the_operator_is_answered() {
+    let faults = "faults: [snapshot: { target: leader, at: 1s }, transfer: { target: follower, at: 2s }]\n";
+    let scenario = scenario(&[GROUPS, "  arguments: varied\n", faults]);
+    let run = simulate(&scenario, testkit::seed_or(1), false);
+    assert_eq!(run.verdict.outcome, Outcome::Pass, "{:#?}", run.verdict);
+    assert_eq!(status(&run, CheckName::OperatorAnswers), Some(CheckStatus::Pass));
+    let watches = run
+        .verdict
+        .checks
+        .iter()
+        .find(|check| check.name == CheckName::Watches);
+    assert!(watches.unwrap().detail.contains("short watches"), "{watches:?}");
+}
+
+#[test]
+fn a_watch_that_skips_changes_is_found_without_indexes() {
+    Bug::plant_here(&Vec::from_iter(Bug::all().filter(|bug| bug.id() == "H10")));
+    let restarts =
+        "cluster: { with: { snapshot-entries: 20 } }\nfaults: [kill: { target: all, at: 1s, for: 300ms }]\n";
+    let scenario = scenario(&[GROUPS, "  arguments: varied\n", restarts]).judged_by(EvidenceLevel::History);
+    assert!(some_run(&scenario, |run| status(run, CheckName::Watches)
+        == Some(CheckStatus::Violation)));
 }
 
 #[test]

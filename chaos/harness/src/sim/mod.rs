@@ -31,7 +31,6 @@ mod tests;
 
 use std::time::Duration;
 
-use engine::auxiliary::AuxiliaryConfig;
 use record::{Check, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
@@ -264,13 +263,7 @@ impl Run {
             load: scenario.load_config(seed),
             groups: scenario.client_groups(),
             reads_at_every_node: scenario.checks.converges != Within::Off,
-            auxiliary: AuxiliaryConfig {
-                watches: scenario.workload.watches.value,
-                scans: scenario.workload.scans.value,
-                sessions: scenario.workload.sessions.value,
-                timeout: scenario.workload.timeout.0,
-                seed,
-            },
+            auxiliary: scenario.workload.auxiliary_config(seed),
             stale_reads: scenario.workload.reads == Reads::Serializable,
             checks_index_order: stops.indexes && scenario.wants_fresh_answers(),
             clocks_are_right: !scenario.has_fault(|effects| effects.skews_clocks),
@@ -320,6 +313,7 @@ impl Run {
         let mut record = RunRecord {
             events: observed.events,
             observations: observed.observations,
+            answers: observed.answers,
             samples: self.testbed.monitor.log().take_samples(),
             requests: self.testbed.monitor.log().requests().all(),
             final_reads_from: observed.final_reads_from,
@@ -329,6 +323,9 @@ impl Run {
             messages: observed.messages,
             ..RunRecord::after_load(load, self.faults)
         };
+        record
+            .answers
+            .extend(self.testbed.monitor.log().requests().calls().answers());
         record.errors.crashes = observed.crashes;
         (record, observed.summary)
     }

@@ -2,6 +2,7 @@
 
 mod adapter;
 mod agreement;
+mod answers;
 mod consequences;
 mod damage;
 mod deadlines;
@@ -25,6 +26,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use record::answers::Answer;
 use record::hlog::IntervalLog;
 use record::percentiles::Latencies;
 use record::requests::Request;
@@ -41,6 +43,7 @@ use crate::analysis::writes::Writes;
 
 pub(crate) use self::adapter::ClientBreak;
 pub(crate) use self::agreement::Agreement;
+pub(crate) use self::answers::Answers;
 pub(crate) use self::deadlines::Deadlines;
 pub(crate) use self::evidence::{limit_checks, limit_history};
 pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
@@ -73,6 +76,7 @@ pub(crate) struct LoadPeriod {
 pub(crate) struct RunRecord {
     pub(crate) events: Vec<Event>,
     pub(crate) observations: Vec<Observation>,
+    pub(crate) answers: Vec<Answer>,
     pub(crate) locks: Vec<LockOperation>,
     pub(crate) transactions: Vec<Transaction>,
     pub(crate) load: LoadPeriod,
@@ -154,6 +158,7 @@ pub(crate) fn judge(
     if let Some(load) = record.load_statistics() {
         folder.write_load(load)?;
     }
+    folder.write_answers(&record.answers)?;
     if let Some((locks, _)) = scenario.locks() {
         write_history(folder, locks.ttl(&scenario.cluster.target), &record.locks)?;
     }
@@ -394,9 +399,14 @@ fn history_checks(
     let (mut guarded, coverage) = match History::new(&record.events) {
         Ok(mut history) => {
             let options = history_options(scenario, from);
-            let observed = checker::check_observations(&history, &record.observations, from);
             let left_out = limit_history(&mut history, &options, level);
             let mut guarded = judge_history(scenario, &history, &options, context);
+            let answers = Answers {
+                observations: &record.observations,
+                answers: &record.answers,
+                final_reads_from: from,
+            };
+            let observed = answers.check(scenario, &history, context, &guarded.judged.checks);
             guarded.judged.checks.extend(left_out.into_iter().chain(observed));
             (guarded, coverage(&history, from))
         }

@@ -31,6 +31,7 @@ impl RunRecord {
         RunRecord {
             events: Vec::new(),
             observations: Vec::new(),
+            answers: Vec::new(),
             locks: Vec::new(),
             transactions: Vec::new(),
             load,

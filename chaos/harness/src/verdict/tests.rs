@@ -23,6 +23,7 @@ pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
     RunRecord {
         events: Vec::new(),
         observations: Vec::new(),
+        answers: Vec::new(),
         locks: Vec::new(),
         transactions: Vec::new(),
         load: LoadPeriod {

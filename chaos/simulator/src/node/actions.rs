@@ -4,7 +4,7 @@ use proto::raft::WatchResponse;
 use record::Nanos;
 use server::kv::Applied;
 use server::raft::{Entry, Index, Io, Message, NodeId, Term, Violation};
-use server::replica::Refusal;
+use server::replica::{AdminOutcome, Refusal};
 use server::simulation::Found;
 use tonic::Status;
 
@@ -28,6 +28,18 @@ pub(crate) enum Reply {
     Changes(Box<Result<WatchResponse, Status>>),
 }
 
+/// A request of the operator, by its number in the record.
+#[derive(Debug)]
+pub(crate) struct AdminRequest(pub(crate) usize);
+
+/// The response to an [`AdminRequest`] that a node has begun.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum AdminReply {
+    Outcome(AdminOutcome),
+    /// A snapshot up to this index is on the disk.
+    Snapshot(Index),
+}
+
 /// Why a received snapshot was not installed.
 #[derive(Debug)]
 pub(crate) enum SnapshotError {
@@ -41,6 +53,7 @@ pub(crate) enum SnapshotError {
 pub(crate) struct Actions {
     pub(crate) send: Vec<(NodeId, Message)>,
     pub(crate) replies: Vec<(Ticket, Term, Reply)>,
+    pub(crate) admin_replies: Vec<(AdminRequest, Term, AdminReply)>,
     /// Followers that need a snapshot.
     pub(crate) snapshots: Vec<NodeId>,
     /// Start a disk write of this many bytes.

@@ -7,7 +7,7 @@ use server::replica::Effects;
 use server::replica::waiting::Fate;
 use server::simulation::{Found, Query, Read, WatchCursor};
 
-use super::{Actions, Node, Reply, Ticket, Tickets, consume};
+use super::{Actions, AdminReply, Node, Reply, Ticket, Tickets, consume};
 
 /// A read that waits for its response.
 #[derive(Debug)]
@@ -116,7 +116,11 @@ impl Node {
         consume(&mut effects.failed_reads, |(read, refusal)| {
             actions.replies.push((read.ticket, term, Reply::Refused(refusal)));
         });
-        effects.admin.clear();
+        consume(&mut effects.admin, |(request, outcome)| {
+            actions
+                .admin_replies
+                .push((request, term, AdminReply::Outcome(outcome)));
+        });
     }
 
     fn reply_to_read(

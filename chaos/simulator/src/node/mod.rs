@@ -25,7 +25,7 @@ mod calls;
 mod config;
 mod snapshots;
 
-pub(super) use actions::{Actions, Reply, SnapshotError, Ticket, consume};
+pub(super) use actions::{Actions, AdminReply, AdminRequest, Reply, SnapshotError, Ticket, consume};
 pub(super) use config::NodeConfig;
 pub use config::election_timeout_ms;
 
@@ -33,10 +33,6 @@ pub use config::election_timeout_ms;
 const SEGMENT_BYTES: u64 = 256 << 10;
 const LOG: &str = "wal";
 const SNAPSHOTS: &str = "snapshots";
-
-/// An admin request. The simulator checks the cluster itself and ignores the response.
-#[derive(Debug)]
-struct AdminRequest;
 
 /// The types of pending requests.
 struct Tickets;
@@ -278,14 +274,14 @@ impl Node {
         self.has_stopped
     }
 
-    pub(super) fn transfer(&mut self, to: NodeId, actions: &mut Actions) -> bool {
-        let begun = self.replica.transfer(Some(to), AdminRequest).is_ok();
+    pub(super) fn transfer(&mut self, to: NodeId, request: AdminRequest, actions: &mut Actions) -> bool {
+        let begun = self.replica.transfer(Some(to), request).is_ok();
         self.after_input(actions);
         begun
     }
 
-    pub(super) fn change(&mut self, change: Change, actions: &mut Actions) -> bool {
-        let begun = self.replica.change(change, None, AdminRequest).is_ok();
+    pub(super) fn change(&mut self, change: Change, request: AdminRequest, actions: &mut Actions) -> bool {
+        let begun = self.replica.change(change, None, request).is_ok();
         self.after_input(actions);
         begun
     }

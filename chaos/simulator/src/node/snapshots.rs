@@ -5,13 +5,14 @@ use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
 use server::snapshot::{Incoming, Stored};
 
-use super::{Actions, AdminRequest, Node, SnapshotError, Tickets, consume};
+use super::{Actions, AdminReply, AdminRequest, Node, SnapshotError, Tickets, consume};
 
 impl Node {
     /// Requests a snapshot of everything applied so far.
-    pub(crate) fn request_snapshot(&mut self, actions: &mut Actions) {
-        let _ = self.replica.request_snapshot(AdminRequest);
+    pub(crate) fn request_snapshot(&mut self, request: AdminRequest, actions: &mut Actions) -> bool {
+        let begun = self.replica.request_snapshot(request).is_ok();
         self.after_input(actions);
+        begun
     }
 
     /// The newest snapshot and its bytes, for a follower that needs it.
@@ -108,7 +109,17 @@ impl Node {
             Ok(None) => SnapshotResult::UpToDate,
             Err(_) => SnapshotResult::Failed,
         };
-        self.replica.snapshot_taken(taken);
+        let served = self.replica.snapshot_taken(taken);
+        if let Some(stored) = written
+            .as_ref()
+            .ok()
+            .and_then(|new| new.as_ref().or(self.newest.as_ref()))
+        {
+            let (term, reply) = (self.core().term(), AdminReply::Snapshot(stored.meta.last.index));
+            actions
+                .admin_replies
+                .extend(served.into_iter().map(|request| (request, term, reply)));
+        }
         // A newer snapshot may have arrived from the leader in the meantime.
         if let Ok(Some(stored)) = written
             && self.replica.newest_snapshot() == last

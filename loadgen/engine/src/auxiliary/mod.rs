@@ -3,13 +3,17 @@
 //! - A *watch* client follows all keys from the first index. It resumes on another node when its stream breaks, and sometimes before.
 //! - A *scan* client reads ranges of keys from any node.
 //! - A *session* client writes to its own key. It resends every write without a response, and sometimes one that had a response.
+//! - With [`Arguments::Varied`], a client of *short watches* runs beside each watch client, with other prefixes and starts.
 //!
 //! The clients have no clock and no socket, so real runs and the simulator run the same code. A client names its next [`Step`], and gets
 //! the result. It only reports what it sees; the checker judges that.
 
+mod draw;
 mod nodes;
+mod refusal;
 mod scan;
 mod session;
+mod short_watch;
 mod watch;
 
 #[cfg(test)]
@@ -18,18 +22,27 @@ mod tests;
 use std::time::Duration;
 
 use proto::raft::{
-    CompareAndSwapRequest, CompareAndSwapResponse, DeleteRequest, DeleteResponse, GetRequest, GetResponse,
-    OpenSessionRequest, OpenSessionResponse, PutRequest, PutResponse, ScanRequest, ScanResponse,
-    WatchRequest, WatchResponse,
+    CloseSessionRequest, CloseSessionResponse, CompareAndSwapRequest, CompareAndSwapResponse, DeleteRequest,
+    DeleteResponse, GetRequest, GetResponse, OpenSessionRequest, OpenSessionResponse, PutRequest,
+    PutResponse, ScanRequest, ScanResponse, WatchRequest, WatchResponse,
 };
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use record::answers::Answer;
 use record::{Event, Nanos, Observation};
 use tonic::Status;
 
 use self::nodes::Nodes;
+pub use self::refusal::is_not_executed;
 use self::scan::Scan;
 use self::session::Session;
+use self::short_watch::ShortWatches;
 use self::watch::Watch;
 use crate::workload::Workload;
+
+/// With varied arguments, this share of the calls has a shorter time limit, down to a thousandth.
+const IMPATIENT_SHARE: f64 = 0.1;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone, Copy)]
@@ -40,19 +53,35 @@ pub struct AuxiliaryConfig {
     pub scans: u32,
     /// The number of session clients.
     pub sessions: u32,
-    /// The time limit for a [`Step::Call`].
+    /// The longest time limit for a [`Step::Call`].
     pub timeout: Duration,
     /// The seed for the clients' random choices.
     pub seed: u64,
+    /// How the clients choose their arguments.
+    pub arguments: Arguments,
 }
 
-/// What a client does next. Any step but `Receive` closes its stream, if it has one.
+/// How clients choose the arguments of their requests, and their patience.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Arguments {
+    /// A few ordinary values.
+    Fixed,
+    /// Drawn up to the limits of the API.
+    Varied {
+        /// The size of the largest value that a session writes.
+        value_bytes_max: u32,
+    },
+}
+
+/// What a client does next. Any step but `Receive` and `Hold` closes its stream, if it has one.
 #[derive(Debug, PartialEq)]
 pub enum Step {
     /// Sends a request to the node with this number. The result is the response or an error, such as [`timed_out`].
     Call(usize, Request),
     /// Waits for a message on the client's watch stream. There is no result after this time, or if the stream ends.
     Receive(Duration),
+    /// Waits without reading the stream. There is no result.
+    Hold(Duration),
     /// Waits. There is no result.
     Sleep(Duration),
     /// A session has stopped writing, or has made its final read.
@@ -66,6 +95,7 @@ pub enum Request {
     Watch(WatchRequest),
     Scan(ScanRequest),
     OpenSession(OpenSessionRequest),
+    CloseSession(CloseSessionRequest),
     Get(GetRequest),
     Put(PutRequest),
     Delete(DeleteRequest),
@@ -82,6 +112,7 @@ pub enum Response {
     Changes(WatchResponse),
     Scan(ScanResponse),
     OpenSession(OpenSessionResponse),
+    CloseSession(CloseSessionResponse),
     Get(GetResponse),
     Put(PutResponse),
     Delete(DeleteResponse),
@@ -98,13 +129,21 @@ pub enum Report {
     Event(Event),
     /// A watch message, a scan result, or the response to a session's write.
     Observation(Observation),
+    /// Any other response.
+    Answer(Answer),
 }
 
 /// An auxiliary client.
-pub struct AuxiliaryClient(Kind);
+pub struct AuxiliaryClient {
+    kind: Kind,
+    config: AuxiliaryConfig,
+    /// Draws the time limits.
+    rng: ChaCha8Rng,
+}
 
 enum Kind {
     Watch(Box<Watch>),
+    ShortWatches(Box<ShortWatches>),
     Scan(Box<Scan>),
     Session(Box<Session>),
 }
@@ -115,38 +154,73 @@ impl AuxiliaryClient {
         // The clients start at different nodes.
         let mut first_node = (0..names.len()).cycle();
         let mut nodes = || Nodes::new(names, first_node.next().unwrap_or(0));
-        let (mut all, seed) = (Vec::new(), config.seed);
-        all.extend(
-            (0..config.watches)
-                .map(|number| Kind::Watch(Box::new(Watch::new(number, prefix, nodes(), seed)))),
-        );
-        all.extend(
-            (0..config.scans).map(|number| Kind::Scan(Box::new(Scan::new(number, prefix, nodes(), seed)))),
-        );
-        all.extend(
-            (0..config.sessions)
-                .map(|number| Kind::Session(Box::new(Session::new(number, prefix, nodes(), seed)))),
-        );
-        all.into_iter().map(AuxiliaryClient).collect()
+        let (mut all, seed, arguments) = (Vec::new(), config.seed, config.arguments);
+        for number in 0..config.watches {
+            all.push(Kind::Watch(Box::new(Watch::new(
+                number,
+                prefix,
+                nodes(),
+                seed,
+                arguments,
+            ))));
+        }
+        for number in 0..config.scans {
+            all.push(Kind::Scan(Box::new(Scan::new(
+                number,
+                prefix,
+                nodes(),
+                seed,
+                arguments,
+            ))));
+        }
+        for number in 0..config.sessions {
+            all.push(Kind::Session(Box::new(Session::new(
+                number,
+                prefix,
+                nodes(),
+                seed,
+                arguments,
+            ))));
+        }
+        for number in (0..config.watches).filter(|_| arguments != Arguments::Fixed) {
+            let watches = ShortWatches::new(number, config.watches, prefix, nodes(), seed);
+            all.push(Kind::ShortWatches(Box::new(watches)));
+        }
+        let client = |(number, kind): (u64, Kind)| AuxiliaryClient {
+            kind,
+            config: *config,
+            rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(48) ^ number),
+        };
+        (0..).zip(all).map(client).collect()
     }
 
     /// Takes the result of the last step, and returns the next one. The caller records `reports` before it takes that step.
     pub fn step(&mut self, result: StepResult, now: Nanos, reports: &mut Vec<Report>) -> Step {
-        match &mut self.0 {
+        match &mut self.kind {
+            Kind::ShortWatches(watches) => watches.step(result, now, reports),
             Kind::Watch(watch) => watch.step(result, now, reports),
             Kind::Scan(scan) => scan.step(result, now, reports),
             Kind::Session(session) => session.step(result, now, reports),
         }
     }
 
+    /// Draws the time limit for a [`Step::Call`].
+    pub fn draw_timeout(&mut self) -> Duration {
+        let timeout = self.config.timeout;
+        if self.config.arguments != Arguments::Fixed && self.rng.random_bool(IMPATIENT_SHARE) {
+            return draw::duration(&mut self.rng, timeout / 1000, timeout);
+        }
+        timeout
+    }
+
     /// Whether this is a session client. Other clients are never [`Step::Done`].
     pub fn is_session(&self) -> bool {
-        matches!(self.0, Kind::Session(_))
+        matches!(self.kind, Kind::Session(_))
     }
 
     /// The index up to which a watch client has received everything.
     pub fn watched_up_to(&self) -> Option<u64> {
-        match &self.0 {
+        match &self.kind {
             Kind::Watch(watch) => Some(watch.received()),
             _ => None,
         }
@@ -154,14 +228,14 @@ impl AuxiliaryClient {
 
     /// Lets a session client complete its current operation, and begin no other.
     pub fn stop_writing(&mut self) {
-        if let Kind::Session(session) = &mut self.0 {
+        if let Kind::Session(session) = &mut self.kind {
             session.stop_writing();
         }
     }
 
     /// Resumes a session client that is done, until it has read its key once more.
     pub fn begin_final_read(&mut self) {
-        if let Kind::Session(session) = &mut self.0 {
+        if let Kind::Session(session) = &mut self.kind {
             session.begin_final_read();
         }
     }
@@ -177,11 +251,11 @@ pub fn timed_out() -> Status {
     Status::deadline_exceeded("no response in time")
 }
 
-/// The value as the history represents it: the name that the load generator has given it, or else the whole value.
+/// The value as the history represents it: the name that the load generator or a session has given it, or else the whole value.
 fn name(key: &str, value: Option<String>, bytes: Option<impl AsRef<[u8]>>) -> Option<String> {
     let text = match bytes {
         Some(bytes) => String::from_utf8_lossy(bytes.as_ref()).into_owned(),
         None => value?,
     };
-    Some(Workload::name_of(key, &text).map_or_else(|| text.clone(), str::to_owned))
+    Some(Workload::name_of(key, &text).map_or_else(|| session::name_of(&text), str::to_owned))
 }

@@ -75,12 +75,6 @@ impl Nodes {
     }
 }
 
-/// Whether an error has this reason.
-pub(super) fn has_reason(error: &Status, reason: &str) -> bool {
-    let given = error.metadata().get(metadata::REASON);
-    given.is_some_and(|given| given.as_bytes() == reason.as_bytes())
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

@@ -16,6 +16,7 @@ impl Script {
             sessions,
             timeout: Duration::from_secs(1),
             seed: 1,
+            arguments: Arguments::Fixed,
         };
         let names = ["n1", "n2", "n3"].map(str::to_owned);
         Script(AuxiliaryClient::all(&config, "", &names).remove(0), Vec::new())
@@ -34,7 +35,7 @@ impl Script {
     fn events(&self) -> Vec<EventKind> {
         let kind = |report: &Report| match report {
             Report::Event(event) => Some(event.kind),
-            Report::Observation(_) => None,
+            Report::Observation(_) | Report::Answer(_) => None,
         };
         self.1.iter().filter_map(kind).collect()
     }

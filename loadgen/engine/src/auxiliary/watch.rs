@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use proto::metadata;
 use proto::raft::{WatchRequest, WatchResponse};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use record::answers::Refused;
 use record::{Change, Nanos, Observation, WatchMessage};
 use tonic::{Code, Status};
 
 use super::nodes::Nodes;
-use super::{Report, Request, Response, Step, StepResult, name};
+use super::{Arguments, Report, Request, Response, Step, StepResult, draw, name, refusal};
 
-/// Changes the node at least this often, because resuming on another node is part of the test.
+/// With fixed arguments, changes the node at least this often, because resuming on another node is part of the test.
 const STREAM_DURATION_MAX: Duration = Duration::from_secs(4);
 /// A stream without messages for this long may be cut off, because other clients keep writing.
 const SILENCE_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -27,6 +27,7 @@ pub(super) struct Watch {
     prefix: String,
     nodes: Nodes,
     rng: ChaCha8Rng,
+    arguments: Arguments,
     /// While a stream is open: when it is time to change the node.
     leave_at: Option<Nanos>,
     /// The first index that has not been received.
@@ -38,11 +39,12 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(number: u32, prefix: &str, nodes: Nodes, seed: u64) -> Watch {
+    pub(super) fn new(number: u32, prefix: &str, nodes: Nodes, seed: u64, arguments: Arguments) -> Watch {
         Watch {
             number,
             prefix: prefix.to_owned(),
             nodes,
+            arguments,
             leave_at: None,
             rng: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number)),
             next_index: 1,
@@ -66,18 +68,17 @@ impl Watch {
                 }));
             }
             None => {}
-            Some(Err(error)) => self.handle_error(&error),
+            Some(Err(error)) => self.handle_error(&error, now, reports),
             Some(Ok(response)) => {
                 if let Response::Changes(message) = response {
                     self.clear_refusals();
                     self.record(message, now, reports);
                 }
-                let leave_at = self.leave_at.get_or_insert_with(|| {
-                    now + STREAM_DURATION_MAX
-                        .mul_f64(self.rng.random_range(0.25..1.0))
-                        .as_nanos() as Nanos
-                });
-                if now < *leave_at {
+                let leave_at = self
+                    .leave_at
+                    .unwrap_or_else(|| now + self.stream_duration().as_nanos() as Nanos);
+                self.leave_at = Some(leave_at);
+                if now < leave_at {
                     return Step::Receive(SILENCE_TIMEOUT);
                 }
             }
@@ -88,41 +89,48 @@ impl Watch {
     }
 
     fn record(&mut self, message: WatchResponse, now: Nanos, reports: &mut Vec<Report>) {
-        let changes: Vec<Change> = message
-            .events
-            .into_iter()
-            .map(|event| Change {
-                value: name(&event.key, event.value, event.value_bytes),
-                key: event.key,
-                index: event.index,
-            })
-            .collect();
-        // A node that lags behind sends messages without changes now and then.
-        if message.index < self.next_index && changes.is_empty() {
+        // A node that lags behind sends messages without changes now and then. They claim nothing new.
+        if message.index < self.next_index && message.events.is_empty() {
             return;
         }
-        let message = WatchMessage {
-            watch: self.number,
-            prefix: self.prefix.clone(),
-            time: now,
-            node: message
-                .header
-                .map_or_else(|| self.nodes.name().to_owned(), |header| header.node_id),
-            from: self.next_index,
-            index: message.index,
-            changes,
-        };
-        self.next_index = self.next_index.max(message.index + 1);
+        let message = to_message(
+            message,
+            self.number,
+            &self.prefix,
+            self.next_index,
+            &self.nodes,
+            now,
+        );
+        self.next_index = self.next_index.max(message.index.saturating_add(1));
         reports.push(Report::Observation(Observation::Watch(message)));
     }
 
+    /// How long the client stays with a stream that has just begun.
+    fn stream_duration(&mut self) -> Duration {
+        match self.arguments {
+            Arguments::Fixed => STREAM_DURATION_MAX.mul_f64(self.rng.random_range(0.25..1.0)),
+            Arguments::Varied { .. } => {
+                draw::duration(&mut self.rng, STREAM_DURATION_MAX / 16, STREAM_DURATION_MAX * 8)
+            }
+        }
+    }
+
     /// A node may have compacted the next changes away. If all nodes have, the client skips them, which the record shows.
-    fn handle_error(&mut self, error: &Status) {
+    fn handle_error(&mut self, error: &Status, now: Nanos, reports: &mut Vec<Report>) {
+        let request = Refused::Watch {
+            start_index: self.next_index,
+        };
+        reports.extend(refusal::report(
+            error,
+            request,
+            &self.prefix,
+            self.nodes.name(),
+            now,
+        ));
         if error.code() != Code::OutOfRange {
             return;
         }
-        let first = error.metadata().get(metadata::FIRST_INDEX);
-        let first = first.and_then(|first| first.to_str().ok()?.parse::<u64>().ok());
+        let first = refusal::first_index(error);
         self.earliest_available = self.earliest_available.into_iter().chain(first).min();
         self.refused_by.insert(self.nodes.current());
         if self.refused_by.len() == self.nodes.count() {
@@ -136,5 +144,32 @@ impl Watch {
     fn clear_refusals(&mut self) {
         self.refused_by.clear();
         self.earliest_available = None;
+    }
+}
+
+/// The record of a message from the node in use, to a watch that has received everything before the index `from`.
+pub(super) fn to_message(
+    message: WatchResponse,
+    watch: u32,
+    prefix: &str,
+    from: u64,
+    nodes: &Nodes,
+    time: Nanos,
+) -> WatchMessage {
+    let changes = message.events.into_iter().map(|event| Change {
+        value: name(&event.key, event.value, event.value_bytes),
+        key: event.key,
+        index: event.index,
+    });
+    WatchMessage {
+        watch,
+        prefix: prefix.to_owned(),
+        time,
+        node: message
+            .header
+            .map_or_else(|| nodes.name().to_owned(), |header| header.node_id),
+        from,
+        index: message.index,
+        changes: changes.collect(),
     }
 }

@@ -12,8 +12,8 @@ use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
 use crate::store::Settings;
 use crate::target::{
-    BoxFuture, ClientBreak, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, Reply,
-    Sharding, Target, TransactionClient, TransactionOptions,
+    BoxFuture, ClientBreak, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient,
+    RangeOptions, Reply, Sharding, Target, TransactionClient, TransactionOptions,
 };
 use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
 
@@ -116,6 +116,10 @@ impl Target for Declared {
 
     fn locks(&self, address: &str, options: &LockOptions) -> Option<Box<dyn LockClient>> {
         self.client.locks(address, options)
+    }
+
+    fn ranges(&self, address: &str, options: &RangeOptions) -> Option<Box<dyn RangeClient>> {
+        self.client.ranges(address, options)
     }
 
     fn transactions(

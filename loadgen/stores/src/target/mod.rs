@@ -13,6 +13,7 @@ pub(crate) mod crc16;
 mod local;
 mod locks;
 pub(crate) mod protobuf;
+mod ranges;
 mod sharding;
 pub(crate) mod sql;
 pub(crate) mod transactions;
@@ -40,6 +41,8 @@ pub use local::{
 pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
 #[doc(hidden)]
 pub use locks::{Acquisition, LockClient, LockError, LockOptions};
+#[doc(hidden)]
+pub use ranges::{RangeClient, RangeOptions, WatchStream};
 pub(crate) use sharding::shard_probes;
 #[doc(hidden)]
 pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect, shard_probe_count};
@@ -134,6 +137,13 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// A client for the locks of the node at `address`, if the protocol has locks. It connects on first use.
     #[doc(hidden)]
     fn locks(&self, _address: &str, _options: &LockOptions) -> Option<Box<dyn LockClient>> {
+        None
+    }
+
+    /// A client for watches and scans at the node at `address`, if the protocol has them and is not that of the reference store. It
+    /// connects on first use.
+    #[doc(hidden)]
+    fn ranges(&self, _address: &str, _options: &RangeOptions) -> Option<Box<dyn RangeClient>> {
         None
     }
 

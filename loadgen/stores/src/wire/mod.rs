@@ -10,6 +10,7 @@
 //! exactly once, and all queues are bounded. Streaming and retries are not supported.
 
 mod carrier;
+mod channel;
 mod codec;
 mod completions;
 mod connection;
@@ -31,6 +32,7 @@ use std::time::Duration;
 
 pub use self::core::{Cancelled, Core, Sink, StreamId};
 pub use carrier::Carrier;
+pub(crate) use channel::channel;
 pub use codec::{Codec, CodecError, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
 pub use connection::{CallId, Connection, Reply};

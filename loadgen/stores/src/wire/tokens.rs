@@ -28,7 +28,7 @@ pub struct Login {
 }
 
 /// Name and value of a metadata field.
-pub(super) type Field = (&'static str, Secret);
+pub(crate) type Field = (&'static str, Secret);
 /// Makes the metadata field for a token.
 pub(crate) type NewField = Box<dyn Fn(&str) -> (&'static str, String) + Send + Sync>;
 
@@ -78,6 +78,29 @@ impl Tokens {
         };
         let tokens = Arc::clone(self);
         Ok(Lease { tokens, token })
+    }
+
+    /// The metadata field with the token, for a call on another kind of connection; `None` for a cluster that needs no login.
+    pub(crate) async fn field_for(
+        self: &Arc<Self>,
+        address: &str,
+        options: &Options,
+        security: &Security,
+    ) -> io::Result<Option<Field>> {
+        Ok(self.lease(address, options, security).await?.field())
+    }
+
+    /// Takes the text of an error of such a call. If it refuses the token, the next call logs in again.
+    pub(crate) fn forget_if_refused(&self, message: &str) {
+        // etcd says of a watch with an expired token that it lacks the permission.
+        if self
+            .errors
+            .iter()
+            .chain(&["permission denied"])
+            .any(|error| message.contains(error))
+        {
+            *self.issued() = None;
+        }
     }
 
     fn issued(&self) -> MutexGuard<'_, Option<Secret>> {

@@ -1,6 +1,7 @@
 //! The run folder: the files that every load or chaos run writes. The documentation of `reports::record` lists them.
 
 mod anomaly;
+mod answers;
 mod digest;
 mod error;
 mod event_line;

@@ -15,6 +15,7 @@ use checker::{self, Options};
 use clap::Args;
 use edges::say;
 use indicatif::{ProgressBar, ProgressStyle};
+use record::answers::Answer;
 use record::{CheckName, EvidenceLevel};
 use reports::cli::run_path;
 use reports::record::{
@@ -31,7 +32,7 @@ use crate::analysis::coverage;
 use crate::analysis::history::Judged;
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
-use crate::verdict::{Judgement, history_options, limit_checks, limit_history, locks};
+use crate::verdict::{Answers, Judgement, history_options, limit_checks, limit_history, locks};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -179,9 +180,14 @@ fn check_operations(
         Ok(options) => options,
         Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
     };
-    let observed = match observations(&arguments.history) {
-        Ok(observations) => checker::check_observations(&history, &observations, final_reads_from),
-        Err(error) => return usage_error(format!("error: {error}")),
+    let (observations, answers) = match recorded_answers(&arguments.history) {
+        Ok(recorded) => recorded,
+        Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
+    };
+    let answers = Answers {
+        observations: &observations,
+        answers: &answers,
+        final_reads_from,
     };
     let left_out = limit_history(&mut history, &options, level);
     let run = scenario.as_ref().map(|scenario| RecordedRun {
@@ -190,11 +196,16 @@ fn check_operations(
         manifest: manifest.as_ref(),
         timeline: &timeline,
         effects: &effects,
+        answers,
     });
     let judged = match &run {
         Some(run) => run.judge(&history, &options, arguments.isolation),
         None => Ok(Judged {
-            checks: checker::check(&history, &options),
+            checks: [
+                checker::check(&history, &options),
+                answers.check_alone(&history, level),
+            ]
+            .concat(),
             anomalies: Vec::new(),
         }),
     };
@@ -205,7 +216,7 @@ fn check_operations(
         Ok(judged) => judged,
         Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
     };
-    checks.extend(left_out.into_iter().chain(observed));
+    checks.extend(left_out);
     if let Some((scenario, folder)) = scenario.as_ref().zip(folder.as_ref()) {
         locks::add_recorded(scenario, folder, &mut checks, &mut anomalies);
     }
@@ -442,13 +453,16 @@ fn format_operation(invocation: &Event, completion: Option<&Event>) -> String {
     format!("{} … {completion}", json(invocation))
 }
 
-/// Observations of watches, scans and sessions, if `folder` is a run that has them.
-fn observations(folder: &Path) -> Result<Vec<Observation>, RecordError> {
+/// The responses beside the history, if `folder` is a run that has them.
+fn recorded_answers(folder: &Path) -> Result<(Vec<Observation>, Vec<Answer>), RecordError> {
     let Ok(folder) = RunFolder::open(folder) else {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     };
     let observations = folder.read_observations()?;
-    Ok(observations.map(|lines| lines.events).unwrap_or_default())
+    Ok((
+        observations.map(|lines| lines.events).unwrap_or_default(),
+        folder.read_answers()?,
+    ))
 }
 
 /// The scenario, if `folder` is a run that has one. Prints a note if it cannot be read.

@@ -10,7 +10,7 @@ use crate::analysis::history::{CheckContext, Events, Judged, is_violation};
 use crate::scenario::Scenario;
 use crate::transactions::Transaction;
 use crate::verdict::transactions::{self, RunFacts};
-use crate::verdict::{Agreement, judge_history, recorded_settings, replicas};
+use crate::verdict::{Agreement, Answers, judge_history, recorded_settings, replicas};
 
 pub(super) struct RecordedRun<'a> {
     pub(super) scenario: &'a Scenario,
@@ -18,6 +18,7 @@ pub(super) struct RecordedRun<'a> {
     pub(super) manifest: Option<&'a Manifest>,
     pub(super) timeline: &'a Timeline,
     pub(super) effects: &'a [FaultEffect],
+    pub(super) answers: Answers<'a>,
 }
 
 impl RecordedRun<'_> {
@@ -48,6 +49,8 @@ impl RecordedRun<'_> {
             },
         };
         let mut judged = judge_history(scenario, history, options, context).judged;
+        let observed = self.answers.check(scenario, history, context, &judged.checks);
+        judged.checks.extend(observed);
         // A run that was killed has no timeline, so the causes are unknown.
         if timeline.samples.is_empty()
             && context

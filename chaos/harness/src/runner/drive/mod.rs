@@ -27,6 +27,7 @@ use loadgen::{
     Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outputs, Route, RunClock, RunData, Workload,
 };
 use reports::record::NodeSample;
+use stores::target::RangeOptions;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
@@ -42,7 +43,7 @@ use super::quota::QuotaMeter;
 use super::recorder::{ClientRecorder, Recorder};
 use super::roles::RoleTracker;
 use super::{Run, RunEvent, adapter, isolation};
-use crate::clients::{Clients, ClientsConfig};
+use crate::clients::{self, Clients};
 use crate::doctor::PortWatch;
 use crate::fault::{FaultProgress, FaultRunner, Pacer};
 use crate::locks::LockClients;
@@ -244,6 +245,10 @@ impl Driver<'_> {
                 .unsupported_checks
                 .push((record::CheckName::SameState, reason));
         }
+        record.answers = self.recorder.take_answers();
+        record
+            .answers
+            .extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.finish()?;
         if self.run.is_external() && isolation::needs_majority(&self.guarantees, self.service.nodes.len()) {
             isolation::check(
@@ -258,13 +263,17 @@ impl Driver<'_> {
 
     /// Starts the watches, scans and sessions that run beside the load.
     fn start_clients(&self) -> Clients {
-        let workload = &self.run.scenario.workload;
-        let config = ClientsConfig {
-            watches: workload.watches.value,
-            scans: workload.scans.value,
-            sessions: workload.sessions.value,
-            timeout: workload.timeout.0,
-            seed: self.run.options.seed,
+        let config = self.run.scenario.workload.auxiliary_config(self.run.options.seed);
+        let options = RangeOptions {
+            timeout: config.timeout,
+            security: self.service.client_security(),
+        };
+        let sink = self.sink();
+        let setup = clients::Setup {
+            prefix: self.keys.own_prefix().unwrap_or_default(),
+            config,
+            ranges: &|address| self.service.target.ranges(address, &options),
+            answers: Arc::new(move |answer| sink.answer(answer)),
         };
         let nodes = self.service.nodes.iter();
         let own_names = &self.service.own_names;
@@ -272,8 +281,7 @@ impl Driver<'_> {
         let nodes: Vec<(String, String)> = nodes
             .map(|node| (own_names.own(&node.id).to_owned(), node.endpoint.clone()))
             .collect();
-        let prefix = self.keys.own_prefix().unwrap_or_default();
-        Clients::start_below(prefix, &config, &nodes, self.clock, Arc::new(self.sink()))
+        Clients::start_with(&setup, &nodes, self.clock, Arc::new(self.sink()))
     }
 
     /// Where the clients beside the load record their events.

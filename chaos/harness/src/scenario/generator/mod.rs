@@ -144,6 +144,10 @@ impl Generator {
         if self.offers(Capability::Settings, &scenario.cluster.target) {
             scenario.draw_settings(store, seed);
         }
+        // Version 1 is older than the watches and scans of other stores.
+        if self.version() == 1 && scenario.cluster.target.value != Store::Raft {
+            scenario.workload.drop_default_clients();
+        }
         scenario.draw_load(&library.runs, seed);
         if self.version() > 1
             && scenario.workload.locks.is_none()

@@ -4,11 +4,16 @@ use std::time::Duration;
 
 use proto::raft::admin_service_client::AdminServiceClient;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
-use proto::raft::{GetClusterStatusRequest, TakeSnapshotRequest, TransferLeadershipRequest};
+use proto::raft::{
+    GetClusterStatusRequest, GetMembershipRequest, GetMembershipResponse, TakeSnapshotRequest,
+    TransferLeadershipRequest,
+};
+use record::answers::OperatorRequest;
 use reports::record::Evidence;
-use tonic::Request;
 use tonic::transport::Channel;
+use tonic::{Request, Status};
 
+use super::operator_calls::recorded;
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
 use crate::store::channel;
@@ -41,9 +46,13 @@ pub(super) async fn transfer(leader: &Member, successor: &Member, monitor: &Moni
     let request = with_timeout(TransferLeadershipRequest {
         node_id: successor.own_name.clone(),
     });
-    let answer = client(&leader.address).transfer_leadership(request).await;
+    let (mut client, asked) = (
+        client(&leader.address),
+        OperatorRequest::Transfer(successor.own_name.clone()),
+    );
+    let answer = recorded(monitor, asked, client.transfer_leadership(request)).await;
     let (leader, name) = (&leader.name, &successor.name);
-    match answer.map(tonic::Response::into_inner) {
+    match answer {
         Ok(answer) => {
             let term = answer.header.map_or(0, |header| header.term);
             // The next fault that targets the leader must hit the new one.
@@ -65,10 +74,15 @@ pub(super) async fn transfer(leader: &Member, successor: &Member, monitor: &Moni
 }
 
 /// Asks a node to take a snapshot.
-pub(super) async fn snapshot(Member { name, address, .. }: &Member) -> Evidence {
+pub(super) async fn snapshot(Member { name, address, .. }: &Member, monitor: &Monitor) -> Evidence {
     let request = with_timeout(TakeSnapshotRequest {});
-    let answer = client(address).take_snapshot(request).await;
-    match answer.map(tonic::Response::into_inner) {
+    let answer = recorded(
+        monitor,
+        OperatorRequest::Snapshot,
+        client(address).take_snapshot(request),
+    )
+    .await;
+    match answer {
         Ok(taken) => {
             let what = format!(
                 "{name} took a snapshot up to index {}, {} bytes",
@@ -78,6 +92,17 @@ pub(super) async fn snapshot(Member { name, address, .. }: &Member) -> Evidence 
         }
         Err(status) => evidence_of(false, format!("{name} took no snapshot: {}", status.message())),
     }
+}
+
+/// Asks the leader at this address for the members.
+pub(super) async fn members(leader: &str, monitor: &Monitor) -> Result<GetMembershipResponse, Status> {
+    let request = with_timeout(GetMembershipRequest {});
+    recorded(
+        monitor,
+        OperatorRequest::Members,
+        client(leader).get_membership(request),
+    )
+    .await
 }
 
 /// Why a node reports that it should not lead; empty if it does not.

@@ -46,6 +46,7 @@ impl DiskFault {
     pub(super) async fn begin(
         &self,
         cluster: &mut Cluster,
+        monitor: &Monitor,
         others: &[&DiskFault],
         evidence: &mut Vec<Evidence>,
     ) -> Result<(), ClusterError> {
@@ -58,7 +59,7 @@ impl DiskFault {
             // The log may not need more space for minutes, because it is preallocated. A snapshot needs it at once.
             for reply in &self.before {
                 let node = admin::Member::of(cluster, reply.node);
-                let asked = admin::snapshot(&node).await;
+                let asked = admin::snapshot(&node, monitor).await;
                 evidence.push(neutral_evidence(format!("requested a snapshot: {}", asked.what)));
             }
         }

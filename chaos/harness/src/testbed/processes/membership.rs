@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use loadgen::RunClock;
 use proto::raft::{
-    AddMemberRequest, GetMembershipRequest, MemberRole, MembershipChanged, PromoteMemberRequest,
-    RemoveMemberRequest,
+    AddMemberRequest, MemberRole, MembershipChanged, PromoteMemberRequest, RemoveMemberRequest,
 };
+use record::answers::OperatorRequest;
 use record::requests::Act;
 use reports::record::Evidence;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
-use tonic::{Response, Status};
+use tonic::Status;
 
-use super::admin::{client, with_timeout};
+use super::admin::{client, members, with_timeout};
+use super::operator_calls::recorded;
 use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::Monitor;
 use crate::testbed::{MEMBERSHIP_TIMEOUT, Occurrence, evidence_of};
@@ -186,9 +187,13 @@ async fn request_until_committed(
         let leader = leader.and_then(|name| lock(addresses).get(&name).cloned());
         let error = match &leader {
             None => Status::unavailable("there was no leader"),
-            Some(address) => match request_change(address, name, change).await {
-                Ok(changed) => return Ok(changed.into_inner().index),
-                Err(error) => match applied_index(address, name, change).await {
+            Some(address) => match request_change(address, name, change, monitor).await {
+                Ok(changed) => {
+                    // The check `operator_answers` looks for the change in this list.
+                    let _ = members(address, monitor).await;
+                    return Ok(changed.index);
+                }
+                Err(error) => match applied_index(address, name, change, monitor).await {
                     // Made by an earlier leader whose response was lost.
                     Some(index) => return Ok(index),
                     None => error,
@@ -203,9 +208,8 @@ async fn request_until_committed(
 }
 
 /// The index of the current configuration, if it is committed and contains the change.
-async fn applied_index(leader: &str, name: &str, change: &Change) -> Option<u64> {
-    let request = with_timeout(GetMembershipRequest {});
-    let membership = client(leader).get_membership(request).await.ok()?.into_inner();
+async fn applied_index(leader: &str, name: &str, change: &Change, monitor: &Monitor) -> Option<u64> {
+    let membership = members(leader, monitor).await.ok()?;
     let member = membership.members.iter().find(|member| member.node_id == name);
     let is_done = match change {
         Change::Add(_) => member.is_some(),
@@ -219,7 +223,8 @@ pub(super) async fn request_change(
     leader: &str,
     name: &str,
     change: &Change,
-) -> Result<Response<MembershipChanged>, Status> {
+    monitor: &Monitor,
+) -> Result<MembershipChanged, Status> {
     let (mut client, node_id) = (client(leader), name.to_owned());
     let expected_index = None;
     match change {
@@ -230,21 +235,24 @@ pub(super) async fn request_change(
                 address,
                 expected_index,
             };
-            client.add_member(with_timeout(request)).await
+            let call = client.add_member(with_timeout(request));
+            recorded(monitor, OperatorRequest::Add(name.to_owned()), call).await
         }
         Change::Promote => {
             let request = PromoteMemberRequest {
                 node_id,
                 expected_index,
             };
-            client.promote_member(with_timeout(request)).await
+            let call = client.promote_member(with_timeout(request));
+            recorded(monitor, OperatorRequest::Promote(name.to_owned()), call).await
         }
         Change::Remove => {
             let request = RemoveMemberRequest {
                 node_id,
                 expected_index,
             };
-            client.remove_member(with_timeout(request)).await
+            let call = client.remove_member(with_timeout(request));
+            recorded(monitor, OperatorRequest::Remove(name.to_owned()), call).await
         }
     }
 }

@@ -13,6 +13,7 @@ mod link_faults;
 mod links;
 mod members;
 mod membership;
+mod operator_calls;
 mod operators;
 mod power;
 mod probe;
@@ -380,7 +381,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         let fault = DiskFault::prepare(&mut self.cluster, injection.nodes, trouble).await?;
         let others: Vec<&DiskFault> = self.disks.values().collect();
         let begun = fault
-            .begin(&mut self.cluster, &others, &mut injection.evidence)
+            .begin(&mut self.cluster, &self.monitor, &others, &mut injection.evidence)
             .await;
         // Even after an error: a partial change must be undone.
         self.disks.insert(injection.number, fault);

@@ -60,7 +60,7 @@ impl Requester {
     async fn snapshot(&self, node: usize) -> Evidence {
         let evidence = match &self.operator {
             Some(operator) => operator.snapshot(node).await,
-            None => admin::snapshot(&self.nodes[node]).await,
+            None => admin::snapshot(&self.nodes[node], &self.monitor).await,
         };
         if evidence.effective {
             self.monitor.note_now(Occurrence::Snapshot, node);

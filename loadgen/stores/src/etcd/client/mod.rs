@@ -14,6 +14,7 @@
 //! the places in its code that return them. An unlisted error is ambiguous.
 
 mod locks;
+mod ranges;
 mod transactions;
 
 use prost::Message;
@@ -24,8 +25,8 @@ use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::protobuf::{Fields, put_bytes, put_message, put_number, put_number_always, put_text};
 use crate::target::{
-    Launch, LockClient, LockOptions, Malformed, NodeStatus, Reply, Target, TransactionClient,
-    TransactionOptions,
+    Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient, RangeOptions, Reply, Target,
+    TransactionClient, TransactionOptions,
 };
 use crate::wire::{Login, Method, RpcStatus};
 
@@ -158,6 +159,10 @@ impl Target for Etcd {
 
     fn locks(&self, address: &str, options: &LockOptions) -> Option<Box<dyn LockClient>> {
         Some(Box::new(locks::Leases::new(address, options)))
+    }
+
+    fn ranges(&self, address: &str, options: &RangeOptions) -> Option<Box<dyn RangeClient>> {
+        Some(Box::new(ranges::Ranges::new(address, options)))
     }
 
     fn transactions(

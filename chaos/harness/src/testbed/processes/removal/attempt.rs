@@ -1,13 +1,13 @@
 //! One attempt at the next membership change, which runs in the background.
 
-use proto::raft::{GetMembershipRequest, MemberRole};
+use proto::raft::MemberRole;
 use record::Role;
 use stores::target::BoxFuture;
 
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
 use crate::store::Order;
-use crate::testbed::processes::admin::{client, with_timeout};
+use crate::testbed::processes::admin::members;
 use crate::testbed::processes::membership::{Change, request_change};
 use crate::testbed::processes::operators::Operator;
 
@@ -57,8 +57,9 @@ pub(super) fn request_removal(
         });
     }
     let (address, name) = (cluster.nodes()[via].address(), cluster.own_name(node));
+    let monitor = monitor.clone();
     Box::pin(async move {
-        let answer = request_change(&address, &name, &Change::Remove).await;
+        let answer = request_change(&address, &name, &Change::Remove, &monitor).await;
         answer.map(drop).map_err(|status| status.message().to_owned())
     })
 }
@@ -91,6 +92,7 @@ pub(super) fn attempt(
                 cluster.own_name(node),
                 goal,
                 change,
+                monitor.clone(),
             ))
         }
     }
@@ -123,12 +125,11 @@ async fn by_admin_service(
     name: String,
     goal: Goal,
     change: Option<Change>,
+    monitor: Monitor,
 ) -> Result<MembershipStatus, String> {
     let leader = leader.ok_or(NO_LEADER)?;
-    let answer = client(&leader)
-        .get_membership(with_timeout(GetMembershipRequest {}))
-        .await;
-    let membership = answer.map_err(|status| status.message().to_owned())?.into_inner();
+    let answer = members(&leader, &monitor).await;
+    let membership = answer.map_err(|status| status.message().to_owned())?;
     let member = membership.members.iter().find(|member| member.node_id == name);
     let seen = MembershipStatus {
         is_member: member.is_some(),
@@ -140,7 +141,7 @@ async fn by_admin_service(
         return is_settled.then_some(seen).ok_or_else(|| NOT_SHOWN.to_owned());
     }
     if let Some(change) = change {
-        let answer = request_change(&leader, &name, &change).await;
+        let answer = request_change(&leader, &name, &change, &monitor).await;
         answer.map_err(|status| status.message().to_owned())?;
     }
     Err(NOT_SHOWN.to_owned())

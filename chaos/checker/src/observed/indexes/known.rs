@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use record::{Change, EventKind, Function, Nanos, ScanAnswer, Witness};
 
-use super::{display_change, display_reported, node_at};
-use crate::history::{ABSENT, History, NOT_REPORTED, Operation, ValueId};
-use crate::witness::display_time;
+use crate::history::{ABSENT, History, NOT_REPORTED, Operation};
+use crate::observed::Indexes;
+use crate::observed::finding::{display_change, display_reported, node_at, witness};
+use crate::observed::timeline::written;
+use crate::witness::display_value;
 
 /// The known changes of a store.
 pub(super) struct KnownChanges<'a> {
@@ -20,8 +22,8 @@ pub(super) struct KnownChanges<'a> {
     unindexed_deletes: HashMap<&'a str, Nanos>,
     /// The index up to which some watch reported every change.
     pub(super) complete_to: u64,
-    /// Writes that took effect twice: the number of the operation, and both indexes.
-    pub(super) duplicates: Vec<(u32, u64, u64)>,
+    /// The first write that took effect twice: its second change, the number of its operation, and its first index.
+    duplicate: Option<(&'a Change, u32, u64)>,
 }
 
 /// A change and its source.
@@ -52,7 +54,7 @@ struct Writer {
 }
 
 impl<'a> KnownChanges<'a> {
-    pub(super) fn of(history: &'a History) -> KnownChanges<'a> {
+    pub(super) fn of(history: &'a History, indexes: Indexes) -> KnownChanges<'a> {
         let mut known = KnownChanges {
             history,
             changes: BTreeMap::new(),
@@ -60,11 +62,11 @@ impl<'a> KnownChanges<'a> {
             writers: HashMap::new(),
             unindexed_deletes: HashMap::new(),
             complete_to: 0,
-            duplicates: Vec::new(),
+            duplicate: None,
         };
         for (number, operation) in (0..).zip(history.operations()) {
             known.add_writer(number, operation);
-            known.add_change(number, operation);
+            known.add_change(number, operation, indexes);
         }
         known
     }
@@ -91,7 +93,7 @@ impl<'a> KnownChanges<'a> {
     }
 
     /// Adds the change that a response with an index shows.
-    fn add_change(&mut self, number: u32, operation: &Operation) {
+    fn add_change(&mut self, number: u32, operation: &Operation, indexes: Indexes) {
         let (Some(index), Some(since)) = (operation.index().filter(|index| *index > 0), operation.end())
         else {
             return;
@@ -100,6 +102,7 @@ impl<'a> KnownChanges<'a> {
         let value = match operation.f {
             Function::Write | Function::Cas if happened => written(operation),
             Function::Delete if happened => Some(ABSENT),
+            _ if operation.result == ABSENT && indexes == Indexes::OfValues => None,
             // The value that a read or a failed compare-and-swap found.
             Function::Read | Function::Cas if operation.result != NOT_REPORTED => Some(operation.result),
             _ => None,
@@ -137,57 +140,36 @@ impl<'a> KnownChanges<'a> {
             };
             self.changes.insert(change.index, known_change);
         }
-        self.check_writer(change, node, time)
+        self.note_index(change);
+        Ok(())
     }
 
-    /// Finds the operation that wrote a reported value, and checks that it can have done so.
-    fn check_writer(&mut self, change: &'a Change, node: &str, time: Nanos) -> Result<(), Box<Witness>> {
-        let Some(value) = change.value.as_deref() else {
-            return Ok(());
-        };
-        let by = node_at(node, time);
-        let Some(writer) = self.writers.get_mut(&(change.key.as_str(), value)) else {
-            let sentence = format!(
-                "{by} reported {}, which was never written",
-                display_reported(change)
-            );
-            return if self.keys.contains(change.key.as_str()) {
-                Err(self.witness(&change.key, sentence, &[]))
-            } else {
-                Ok(())
-            };
-        };
-        let operation = &self.history.operations()[writer.operation as usize];
-        let (number, repeated) = (writer.operation, writer.repeated);
-        let first = *writer.index.get_or_insert(change.index);
-        if repeated {
-            return Ok(());
+    /// Takes note if a reported value has had another index before, although only one operation wrote it.
+    fn note_index(&mut self, change: &'a Change) {
+        let value = change.value.as_deref();
+        let writer = value.and_then(|value| self.writers.get_mut(&(change.key.as_str(), value)));
+        if let Some(writer) = writer.filter(|writer| !writer.repeated) {
+            let first = *writer.index.get_or_insert(change.index);
+            if first != change.index {
+                self.duplicate.get_or_insert((change, writer.operation, first));
+            }
         }
-        let wrong = if operation.start > time {
-            Some(format!(
-                "which was not written until {}",
-                display_time(self.history, operation.start)
-            ))
-        } else if operation.outcome == EventKind::Fail {
-            let end = operation.end().unwrap_or(operation.start);
-            Some(format!(
-                "the value of a write that had failed at {}",
-                display_time(self.history, end)
-            ))
-        } else {
-            None
-        };
-        if let Some(wrong) = wrong {
-            return Err(self.witness(
-                &change.key,
-                format!("{by} reported {}, {wrong}", display_reported(change)),
-                &[number],
-            ));
-        }
-        if first != change.index {
-            self.duplicates.push((number, first, change.index));
-        }
-        Ok(())
+    }
+
+    /// A value that watches or scans show at two indexes.
+    pub(super) fn applied_twice(&self) -> Option<Box<Witness>> {
+        let (change, number, first) = self.duplicate?;
+        let sentence = format!(
+            "the write of {} took effect twice: as entry {first} and as entry {}",
+            display_value(change.value.as_deref()),
+            change.index
+        );
+        Some(self.witness(&change.key, sentence, &[number]))
+    }
+
+    /// Whether a key is in the history.
+    pub(super) fn has_key(&self, key: &str) -> bool {
+        self.keys.contains(key)
     }
 
     fn contradicted(&self, new: &Change, node: &str, time: Nanos, known: &KnownChange<'a>) -> Box<Witness> {
@@ -222,14 +204,7 @@ impl<'a> KnownChanges<'a> {
     }
 
     pub(super) fn witness(&self, key: &str, sentence: String, operations: &[u32]) -> Box<Witness> {
-        Box::new(Witness {
-            key: key.to_owned(),
-            sentence,
-            operations: operations
-                .iter()
-                .map(|number| self.history.both_ends(*number as usize))
-                .collect(),
-        })
+        witness(self.history, key, sentence, operations)
     }
 }
 
@@ -240,14 +215,5 @@ impl KnownChange<'_> {
             Source::Operation(number) => vec![number],
             Source::Reported { .. } => Vec::new(),
         }
-    }
-}
-
-/// The value that an operation writes if it takes effect.
-fn written(operation: &Operation) -> Option<ValueId> {
-    match operation.f {
-        Function::Write => Some(operation.argument),
-        Function::Cas => Some(operation.new_value),
-        _ => None,
     }
 }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod by_values;
+
 use std::collections::BTreeMap;
 
 use rand::RngExt;
@@ -12,8 +14,16 @@ use record::{
     StampedAnswer, Value, WatchMessage,
 };
 
-use super::check_observations;
+use super::{Basis, Indexes, check_answers, check_observations};
 use crate::history::History;
+
+const BY_VALUES: Basis<'static> = Basis {
+    indexes: Indexes::Unused,
+    reads_are_fresh: true,
+    settled_at: None,
+    until: None,
+    samples: &[],
+};
 
 /// A simulated store with its clients, and the record of a run.
 struct SimulatedRun {
@@ -235,7 +245,9 @@ impl SimulatedRun {
 fn a_correct_store_passes() {
     for seed in 0..2000 {
         let run = SimulatedRun::new(seed, 60);
-        for check in run.check() {
+        let history = History::new(&run.events).unwrap();
+        let by_values = check_answers(&history, &run.observations, &[], &BY_VALUES);
+        for check in run.check().into_iter().chain(by_values) {
             let fine = check.status == CheckStatus::Pass
                 || (check.name == "exactly_once" && check.status == CheckStatus::Inconclusive);
             assert!(fine, "seed {seed}: {check:#?}");

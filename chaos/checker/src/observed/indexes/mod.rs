@@ -1,0 +1,40 @@
+//! The part of the checks that orders changes by the indexes in the responses. A correct store with correct indexes causes no
+//! contradictions. Keys outside the history are left out: a transaction may change several of them at one index.
+
+mod known;
+mod scans;
+mod watches;
+
+use record::Witness;
+
+use self::known::KnownChanges;
+use super::finding::Finding;
+use super::sources::Sources;
+use super::{Basis, Indexes};
+use crate::history::History;
+
+/// The first finding of each check.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub(super) watches: Option<Finding>,
+    pub(super) scans: Option<Box<Witness>>,
+    pub(super) exactly_once: Option<Box<Witness>>,
+}
+
+pub(super) fn check(history: &History, sources: &Sources<'_>, basis: &Basis<'_>) -> Findings {
+    if basis.indexes == Indexes::Unused {
+        return Findings::default();
+    }
+    let mut known = KnownChanges::of(history, basis.indexes);
+    // All changes are collected first, since each check compares with all of them.
+    let followed = watches::read(&mut known, &sources.watches);
+    let contradicted = scans::read(&mut known, &sources.scans);
+    Findings {
+        watches: match followed {
+            Ok(followed) => watches::check(&followed, &known, basis.settled_at),
+            Err(witness) => Some(Finding::Violation(witness)),
+        },
+        scans: contradicted.or_else(|| scans::check(&known, &sources.scans)),
+        exactly_once: known.applied_twice(),
+    }
+}

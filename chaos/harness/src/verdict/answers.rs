@@ -1,0 +1,101 @@
+//! Chooses what the checks of watches, scans, sessions and operators' requests may rely on in a run.
+
+use checker::history::History;
+use checker::{Basis, Indexes};
+use record::answers::Answer;
+use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
+
+use crate::analysis::history::{CheckContext, must_survive_damage, unsynced_losses};
+use crate::analysis::seconds;
+use crate::scenario::{Reads, Scenario};
+use crate::store::Allows;
+
+/// What clients and the operator were told beside the history.
+#[derive(Clone, Copy)]
+pub(crate) struct Answers<'a> {
+    pub(crate) observations: &'a [Observation],
+    pub(crate) answers: &'a [Answer],
+    pub(crate) final_reads_from: Option<Nanos>,
+}
+
+impl Answers<'_> {
+    /// The checks in a run, given the results of the checks of its history.
+    pub(crate) fn check(
+        self,
+        scenario: &Scenario,
+        history: &History,
+        context: CheckContext<'_>,
+        of_history: &[Check],
+    ) -> Vec<Check> {
+        let is_reference = scenario.tolerance().is_reference;
+        let until = first_excused_loss(context).filter(|_| !is_reference);
+        // A read that is known to be stale says nothing against a watch.
+        let is_in_order =
+            |check: &Check| check.name != CheckName::Linearizable || check.status == CheckStatus::Pass;
+        let may_be_stale =
+            context.guarantees.is_weak() || context.guarantees.allows(Allows::StaleReadsInFailover);
+        let basis = Basis {
+            indexes: match (scenario.demands.evidence(), until) {
+                // After a loss, the store gives out the same indexes again.
+                (EvidenceLevel::History | EvidenceLevel::Service, _) | (_, Some(_)) => Indexes::Unused,
+                _ if is_reference => Indexes::OfChanges,
+                _ => Indexes::OfValues,
+            },
+            reads_are_fresh: scenario.workload.reads == Reads::Linearizable
+                && scenario.checks.linearizable
+                && !may_be_stale
+                && of_history.iter().all(is_in_order),
+            settled_at: self.final_reads_from.filter(|_| until.is_none()),
+            until,
+            samples: context.events.samples,
+        };
+        let mut checks = checker::check_answers(history, self.observations, self.answers, &basis);
+        for check in checks
+            .iter_mut()
+            .filter(|check| check.status == CheckStatus::Pass)
+        {
+            if let Some(until) = until {
+                check.detail += &format!(
+                    "; not judged from {} on, when the store may have lost writes",
+                    seconds(until)
+                );
+            }
+        }
+        checks
+    }
+
+    /// The checks in a folder without a scenario.
+    pub(crate) fn check_alone(self, history: &History, level: EvidenceLevel) -> Vec<Check> {
+        let basis = Basis {
+            indexes: if level == EvidenceLevel::All {
+                Indexes::OfChanges
+            } else {
+                Indexes::Unused
+            },
+            reads_are_fresh: false,
+            settled_at: self.final_reads_from,
+            until: None,
+            samples: &[],
+        };
+        checker::check_answers(history, self.observations, self.answers, &basis)
+    }
+}
+
+/// When the store may first have lost a write without breaking a promise. A watch may have received a write that no other client saw.
+fn first_excused_loss(context: CheckContext<'_>) -> Option<Nanos> {
+    let guarantees = context.demands.tighten(context.guarantees);
+    if guarantees.allows(Allows::Divergence) {
+        return Some(0);
+    }
+    let in_any_fault = guarantees.allows(Allows::LossInFailover) || guarantees.allows(Allows::LossInOutage);
+    let faults = context.events.faults.iter().zip(context.events.effects);
+    let faults = faults.filter_map(|(window, effect)| match in_any_fault {
+        true => Some(window.injecting),
+        false => window
+            .healing
+            .filter(|_| effect.alters_files() && !must_survive_damage(context)),
+    });
+    faults
+        .chain(unsynced_losses(context).into_iter().map(|(at, _)| at))
+        .min()
+}

@@ -1,0 +1,284 @@
+//! `answers.jsonl`: what a store has answered beyond the history and the [observations](crate::Observation).
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Nanos, ScanAnswer, WatchMessage};
+
+/// Name of the answers in a run folder.
+pub const ANSWERS_FILE: &str = "answers.jsonl";
+
+/// A refusal is recorded once if it is repeated within this many calls.
+const REPEATS_COMPARED: usize = 8;
+
+/// One answer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Answer {
+    /// A node has accepted a short watch: one with a prefix and a start of its own, which its client soon leaves.
+    WatchOpened(WatchOpened),
+    /// A message of a short watch.
+    Changes(WatchMessage),
+    /// The request of a scan, and how its response ends.
+    Page(Page),
+    /// The result of a scan that asked for a node's local state.
+    StaleScan(ScanAnswer),
+    /// A response in a session.
+    Session(SessionAnswer),
+    /// An error that does not merely send the client to another node.
+    Refusal(Refusal),
+    /// A request of an operator, with its response.
+    Operator(OperatorCall),
+}
+
+/// The beginning of a short watch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatchOpened {
+    /// Id of the watch. No other watch of the run has it.
+    pub watch: u32,
+    /// The index of the first change that it has asked for; 0 for the changes from now on.
+    pub start_index: u64,
+    /// When the client learned that the watch is open.
+    pub time: Nanos,
+}
+
+/// What a scan has asked for, and how much of that its response covers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// When the response arrived.
+    pub time: Nanos,
+    /// Node that responded.
+    pub node: String,
+    /// First key of the requested range.
+    pub start: String,
+    /// End of the requested range (exclusive); empty if it has none.
+    pub end: String,
+    /// The most keys that the response may have.
+    pub limit: u32,
+    /// The number of keys in the response.
+    pub keys: u32,
+    /// Where the response says to continue; empty at the end of the range.
+    pub next_start: String,
+    /// Whether the response says that it is stale, although a linearizable scan was requested.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_downgraded: bool,
+}
+
+/// A response in a session.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionAnswer {
+    /// Session id assigned by the store.
+    pub session: u64,
+    /// The key of the session's client.
+    pub key: String,
+    /// When the response arrived.
+    pub time: Nanos,
+    /// Node that responded.
+    pub node: String,
+    /// What the response says.
+    pub says: SessionReply,
+}
+
+/// What a [`SessionAnswer`] says.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SessionReply {
+    /// The session is open.
+    Opened,
+    /// The only request to close the session has succeeded.
+    Closed {
+        /// Whether it was open.
+        existed: bool,
+    },
+    /// A write that was sent after that has succeeded.
+    AcceptedAfterClose,
+    /// A delete has succeeded.
+    Deleted {
+        /// Sequence number within the session.
+        sequence: u64,
+        /// When the delete was first sent.
+        begun: Nanos,
+        /// Whether the key had a value.
+        existed: bool,
+    },
+    /// A compare-and-swap has found another value.
+    Mismatch {
+        /// Sequence number within the session.
+        sequence: u64,
+        /// That value, as named in the history.
+        current: Option<String>,
+    },
+}
+
+/// An error in response to a valid request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refusal {
+    /// When the error arrived.
+    pub time: Nanos,
+    /// Node that was asked.
+    pub node: String,
+    /// The key, the prefix or the start of the range.
+    pub key: String,
+    /// What was requested.
+    pub request: Refused,
+    /// What the error claims.
+    pub cause: Cause,
+    /// The text of the error.
+    pub message: String,
+}
+
+/// The request of a [`Refusal`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Refused {
+    /// A watch.
+    Watch {
+        /// The first index that it has not received.
+        start_index: u64,
+    },
+    /// A scan.
+    Scan,
+    /// A write in a session.
+    Write {
+        /// Its sequence number.
+        sequence: u64,
+        /// The client has acknowledged the replies up to this number.
+        acknowledged: u64,
+    },
+    /// Another request of a session's client.
+    Session,
+}
+
+/// What a [`Refusal`] claims.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// The changes before this index are no longer available.
+    Compacted(u64),
+    /// The request exceeds a limit of the API.
+    Invalid,
+    /// The client has acknowledged the reply to this write.
+    ReplyForgotten,
+    /// The stamp was used for another kind of command.
+    StampReused,
+    /// Nothing that can be checked.
+    Other,
+}
+
+/// A request of an operator. Members have the names that they have in the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperatorCall {
+    /// When the request was sent.
+    pub begun: Nanos,
+    /// What was requested.
+    pub request: OperatorRequest,
+    /// The response.
+    pub reply: OperatorReply,
+}
+
+/// What an operator requests.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OperatorRequest {
+    /// Add this node as a learner.
+    Add(String),
+    /// Make this learner a voter.
+    Promote(String),
+    /// Remove this member.
+    Remove(String),
+    /// Transfer leadership to this member.
+    Transfer(String),
+    /// Take a snapshot.
+    Snapshot,
+    /// List the members.
+    Members,
+}
+
+/// The response to an [`OperatorRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OperatorReply {
+    /// There was none, or it leaves the outcome open.
+    Unknown,
+    /// The request was not executed, and never will be.
+    Refused,
+    /// The request has succeeded.
+    Done(Done),
+}
+
+/// A response that says that a request of an operator has succeeded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Done {
+    /// When the response arrived.
+    pub time: Nanos,
+    /// Node that responded.
+    pub node: String,
+    /// Term of the response.
+    pub term: u64,
+    /// What the response says.
+    pub says: OperatorResult,
+}
+
+/// What a [`Done`] says.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OperatorResult {
+    /// The change is committed.
+    Changed,
+    /// This member leads.
+    Leader(String),
+    /// The snapshot includes the entries up to this index.
+    Snapshot(u64),
+    /// The newest configuration in the log of a leader.
+    Members {
+        /// The members that vote in it.
+        voters: Vec<String>,
+        /// The other members.
+        others: Vec<String>,
+    },
+}
+
+/// The calls of operators so far. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct OperatorLog(Arc<Mutex<Vec<OperatorCall>>>);
+
+impl OperatorLog {
+    /// Records a request before it is sent, and returns its number.
+    pub fn ask(&self, request: OperatorRequest, now: Nanos) -> usize {
+        let mut calls = self.lock();
+        calls.push(OperatorCall {
+            begun: now,
+            request,
+            reply: OperatorReply::Unknown,
+        });
+        calls.len() - 1
+    }
+
+    /// Records the only response to the request with this number.
+    pub fn answer(&self, number: usize, reply: OperatorReply) {
+        let mut calls = self.lock();
+        calls[number].reply = reply;
+        let (earlier, [call]) = calls.split_at(number) else {
+            return;
+        };
+        let is_same = |other: &OperatorCall| other.request == call.request && other.reply == call.reply;
+        if call.reply == OperatorReply::Refused && earlier.iter().rev().take(REPEATS_COMPARED).any(is_same) {
+            calls.pop();
+        }
+    }
+
+    /// Whether nothing was requested yet.
+    pub fn is_empty(&self) -> bool {
+        self.lock().is_empty()
+    }
+
+    /// All calls, in the order of their requests.
+    pub fn answers(&self) -> Vec<Answer> {
+        self.lock().iter().cloned().map(Answer::Operator).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<OperatorCall>> {
+        self.0.lock().expect("no thread panics while it holds the lock")
+    }
+}
