@@ -1,6 +1,5 @@
 //! Counters of a node, updated by events and read by its metrics.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

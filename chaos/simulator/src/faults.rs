@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proxy::Symptom;
+use record::answers::OperatorRequest;
 use record::format::count;
 use record::{Evidence, Nanos, evidence_of, neutral_evidence};
 use server::faults::{DamageKind, DiskFaults, Loss};
@@ -250,7 +251,7 @@ impl Simulation {
             // The log preallocates its files and may need no space for minutes. A snapshot needs some at once.
             for &node in nodes {
                 self.world
-                    .with(node, |node, actions| node.request_snapshot(actions));
+                    .call_as_operator(node, OperatorRequest::Snapshot, Node::request_snapshot);
             }
         }
     }

@@ -102,7 +102,7 @@ impl Clients {
             prefix,
             config,
             ranges: &|_| None,
-            answers: Arc::new(drop),
+            answers: Arc::new(drop::<Answer>),
         };
         Clients::start_with(&setup, nodes, clock, sink)
     }

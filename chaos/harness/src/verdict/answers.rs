@@ -4,11 +4,11 @@ use checker::history::History;
 use checker::{Basis, Indexes};
 use record::answers::Answer;
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
+use stores::store::Allows;
 
 use crate::analysis::history::{CheckContext, must_survive_damage, unsynced_losses};
 use crate::analysis::seconds;
 use crate::scenario::{Reads, Scenario};
-use crate::store::Allows;
 
 /// What clients and the operator were told beside the history.
 #[derive(Clone, Copy)]
