@@ -127,7 +127,9 @@ impl<'a> Timeline<'a> {
     /// Adds what a read or a compare-and-swap has found.
     fn add_read(&mut self, number: u32, operation: &Operation, is_fresh: bool) {
         let found = match (operation.f, operation.outcome) {
-            (Function::Read, EventKind::Ok) | (Function::Cas, EventKind::Fail) => operation.result,
+            (Function::Read, EventKind::Ok) => operation.result,
+            // A failure for another reason than a mismatch repeats the expected value.
+            (Function::Cas, EventKind::Fail) if operation.result != operation.argument => operation.result,
             (Function::Cas, EventKind::Ok) => operation.argument,
             _ => NOT_REPORTED,
         };

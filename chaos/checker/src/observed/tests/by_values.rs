@@ -73,7 +73,7 @@ impl Record {
         };
         let answer = match what {
             "settled" => return,
-            "write" | "maybe" | "failed" | "read" | "swap" => {
+            "write" | "maybe" | "failed" | "read" | "swap" | "unsent" => {
                 return self.operation((begun, time), what, words);
             }
             // The first time is the id of the watch, and then comes the index from which it continues.
@@ -142,7 +142,7 @@ impl Record {
         let one = value.clone().map_or(Value::Absent, Value::One);
         let (f, asked, answered) = match (what, &value) {
             ("read", _) => (Function::Read, Value::Absent, one),
-            ("swap", _) => {
+            ("swap" | "unsent", _) => {
                 let pair = Value::Pair(value, Some(words[1].to_owned()));
                 (Function::Cas, pair.clone(), pair)
             }
@@ -151,7 +151,7 @@ impl Record {
         };
         let outcome = match what {
             "maybe" => EventKind::Info,
-            "failed" => EventKind::Fail,
+            "failed" | "unsent" => EventKind::Fail,
             _ => EventKind::Ok,
         };
         let process = self.events.len() as u64;
@@ -249,6 +249,7 @@ const CASES: &[(&str, &str)] = &[
     ("1 5 write a=1; 1 5 write b=1; 0 9 watch 1 a=1 b=1; 1 9 watch 1 {b=1 a=1|a=1 b=1}", "opposite order"),
     ("1 5 write a=1; 1 5 maybe b=1; 1 5 write c=1; 0 9 watch 1 a=1 b=1 c=1; 1 9 watch 1 a=1 {|b=1} c=1", "in its place"),
     ("1 2 write a=1; 3 4 write b=1; 0 9 watch 1 a=1 {|b=1}; 0 0 settled", "never received b = 1"),
+    ("1 2 write a=1; 3 4 write a=2; 5 6 {read|unsent} a=1 3; 7 8 write b=1; 0 9 watch 1 a=1 a=2 b=1", "explains why a was 1"),
     // Short watches.
     ("1 2 write a=1; 1 2 write b=1; 0 9 short 1 a a=1 {b=1|}", "only watches keys that start with a"),
     ("2 3 write a=1; 4 5 write a=2; {1|2} 9 short 0 a a=2", "but not a = 1"),

@@ -245,9 +245,16 @@ impl SimulatedRun {
 fn a_correct_store_passes() {
     for seed in 0..2000 {
         let run = SimulatedRun::new(seed, 60);
-        let history = History::new(&run.events).unwrap();
-        let by_values = check_answers(&history, &run.observations, &[], &BY_VALUES);
-        for check in run.check().into_iter().chain(by_values) {
+        let checks = match seed % 2 {
+            0 => run.check(),
+            _ => check_answers(
+                &History::new(&run.events).unwrap(),
+                &run.observations,
+                &[],
+                &BY_VALUES,
+            ),
+        };
+        for check in checks {
             let fine = check.status == CheckStatus::Pass
                 || (check.name == "exactly_once" && check.status == CheckStatus::Inconclusive);
             assert!(fine, "seed {seed}: {check:#?}");

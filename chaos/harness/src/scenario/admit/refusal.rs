@@ -207,6 +207,10 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             format!("{store} has no request for `{}`", need.subject),
             "leave the fault out, or declare the request under `operators` in a store file",
         ),
+        (Capability::Watches | Capability::Scans, Some(feature)) => (
+            format!("{feature} are for `raft` and for stores with the client of etcd, not for {store}"),
+            "leave them out",
+        ),
         (capability, Some(feature)) if !needs_data(capability) => (
             format!("{feature} are for `target: raft` only, not for {store}"),
             "leave them out",

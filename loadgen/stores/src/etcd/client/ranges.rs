@@ -100,14 +100,15 @@ impl RangeClient for Ranges {
     fn scan(&self, request: ScanRequest) -> BoxFuture<'_, Result<ScanResponse, Status>> {
         Box::pin(async move {
             let consistency = request.consistency;
+            let (key, range_end) = to_range(request.start.clone(), request.end.clone());
             let range = RangeRequest {
                 serializable: request.consistency() == Consistency::Stale,
                 limit: match request.limit {
                     0 => SCAN_KEYS_MAX.into(),
                     limit => limit.min(SCAN_KEYS_MAX).into(),
                 },
-                key: bound(request.start),
-                range_end: bound(request.end),
+                key,
+                range_end,
             };
             let (mut grpc, request) = self.prepare(range).await?;
             let response = grpc
@@ -144,6 +145,14 @@ fn bound(key: String) -> Vec<u8> {
     } else {
         key.into_bytes()
     }
+}
+
+/// The range that ends before the lowest key is empty, but etcd would take that end for none.
+fn to_range(start: String, end: String) -> (Vec<u8>, Vec<u8>) {
+    if end.as_bytes() == UNBOUNDED {
+        return (vec![1], vec![1]);
+    }
+    (bound(start), bound(end))
 }
 
 /// The first key after those with this prefix. No byte of UTF-8 is the highest one.
@@ -219,6 +228,13 @@ mod tests {
 
     use super::*;
     use crate::etcd::messages::{Event, ResponseHeader};
+
+    #[test]
+    fn only_a_range_without_an_end_is_unbounded() {
+        assert_eq!(to_range(String::new(), String::new()), (vec![0], vec![0]));
+        let (start, end) = to_range(String::new(), "\0".to_owned());
+        assert!(start == end && end != UNBOUNDED);
+    }
 
     #[test]
     fn a_watch_resumes_after_its_last_event_or_at_the_compacted_revision() {
