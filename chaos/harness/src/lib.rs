@@ -20,6 +20,7 @@
 //!   with its protocol and its client. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
 //! * [`clients`]: watches, scans and sessions that run beside the load; `locks` and `transactions`: further clients beside it.
+//! * `probes`: asks each node for each service, after the last healing and before restarts.
 //! * `analysis`: anomalies and their excuses, recovery times and situations; `verdict` combines them with the results of the [`checker`].
 //! * [`runner`]: one run from start to verdict. It heals all faults and leaves no processes behind.
 //! * `doctor`: checks a store file against its store, step by step and before the load of every run.
@@ -52,6 +53,7 @@ mod locks;
 pub mod monitor;
 pub mod mutants;
 mod node;
+mod probes;
 pub mod proxy;
 pub mod runner;
 pub mod scenario;

@@ -31,6 +31,8 @@ pub(super) struct Auxiliary {
     clients: Vec<Client>,
     request_timeout: Nanos,
     calls: u32,
+    /// The place in `clients` of the last single call.
+    single: Option<usize>,
     /// Buffer, kept for its memory.
     reports: Vec<Report>,
     pub(super) observations: Vec<Observation>,
@@ -69,15 +71,8 @@ struct Call {
 impl Auxiliary {
     pub(super) fn new(config: &AuxiliaryConfig, names: &[String]) -> Auxiliary {
         let clients = AuxiliaryClient::all(config, "", names).into_iter();
-        let clients = clients.map(|rules| Client {
-            rules,
-            state: State::Waiting,
-            deadline: 0,
-            timer: Timer::default(),
-            call: None,
-        });
         Auxiliary {
-            clients: clients.collect(),
+            clients: clients.map(Client::new).collect(),
             request_timeout: config.timeout.as_nanos() as Nanos,
             ..Auxiliary::default()
         }
@@ -116,6 +111,18 @@ impl Auxiliary {
         self.clients
             .iter()
             .any(|client| client.rules.is_session() && is_active(client))
+    }
+}
+
+impl Client {
+    fn new(rules: AuxiliaryClient) -> Client {
+        Client {
+            rules,
+            state: State::Waiting,
+            deadline: 0,
+            timer: Timer::default(),
+            call: None,
+        }
     }
 }
 
@@ -279,7 +286,7 @@ impl World {
     pub(super) fn read_keys_of_sessions(&mut self, timeout: Nanos) {
         for number in 0..self.auxiliary.clients.len() {
             let client = &mut self.auxiliary.clients[number];
-            if client.state == State::Done {
+            if client.state == State::Done && client.rules.is_session() {
                 client.rules.begin_final_read();
                 self.take_step(number, None);
             }
@@ -296,6 +303,22 @@ impl World {
         {
             (session.state, session.call) = (State::Abandoned, None);
         }
+    }
+
+    /// Runs a client that makes a single call until it is done.
+    pub(super) fn run_single_call(&mut self, rules: AuxiliaryClient, timeout: Nanos) -> StepResult {
+        let clients = &mut self.auxiliary.clients;
+        // Timers name their client by its place, so the place is kept.
+        let number = *self.auxiliary.single.get_or_insert(clients.len());
+        clients.truncate(number);
+        clients.push(Client::new(rules));
+        self.take_step(number, None);
+        self.auxiliary.clients[number].deadline = self.now + timeout;
+        self.set_timer(number);
+        self.run_while(Nanos::MAX, |world| {
+            world.auxiliary.clients[number].state != State::Done
+        });
+        self.auxiliary.clients[number].rules.take_result()
     }
 
     /// Runs until every watch has received everything up to `index`, or `timeout` is over.

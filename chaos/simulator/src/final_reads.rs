@@ -2,7 +2,7 @@
 
 use record::{EventKind, Nanos};
 
-use super::clients::{PROBE_KEY, Route};
+use super::clients::Route;
 use super::world::World;
 
 /// How often the final reads and writes check for progress.
@@ -39,14 +39,17 @@ impl World {
         }
     }
 
-    /// Reads every key of the groups at each node that shows the final write.
-    pub(super) fn read_at_every_node(&mut self, timeout: Nanos) {
+    /// Reads every key at each node. Returns the nodes that have left keys unread, each with their number.
+    pub(super) fn read_at_every_node(&mut self, timeout: Nanos) -> Vec<(usize, u64)> {
+        let mut unread = Vec::new();
         for node in 0..self.clients.nodes {
-            let process = self.machines[node].node.as_ref();
-            if process.is_some_and(|process| process.last_change(PROBE_KEY) >= self.clients.probe_index) {
-                self.read_keys_together(Route::Node(node), timeout);
+            self.read_keys_together(Route::Node(node), timeout);
+            let keys = self.clients.unread_keys();
+            if keys > 0 && self.violation.is_none() {
+                unread.push((node, keys));
             }
         }
+        unread
     }
 
     /// Reads all keys, several at a time. The load may have written any number, so it gives up only after `silence` without an answer.

@@ -39,6 +39,7 @@ mod response_checker;
 mod sessions;
 mod settings;
 mod simulation;
+mod single_calls;
 mod stops;
 mod timer;
 mod world;

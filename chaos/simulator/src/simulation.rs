@@ -44,7 +44,7 @@ pub struct Setup {
     pub load: LoadConfig,
     /// The groups of clients, if any.
     pub groups: Vec<Group>,
-    /// After the load of groups, every key is read at each node too.
+    /// After the load, every key is read at each node too.
     pub reads_at_every_node: bool,
     /// The watches, scans and sessions beside the load.
     pub auxiliary: AuxiliaryConfig,
@@ -75,6 +75,7 @@ pub struct Simulation {
     ended: Nanos,
     final_reads_from: Option<Nanos>,
     final_write_acknowledged: Option<bool>,
+    unread: Vec<(usize, u64)>,
 }
 
 /// What a simulation has observed, beside its samples.
@@ -93,6 +94,8 @@ pub struct Observed {
     pub final_reads_from: Option<Nanos>,
     /// Whether the write after the final reads was acknowledged; absent if there was none.
     pub final_write_acknowledged: Option<bool>,
+    /// The nodes at which not all keys could be read after that write, each with the number of those keys.
+    pub unread: Vec<(usize, u64)>,
     /// The violation that ended the run.
     pub halt: Option<Halt>,
     /// Nodes that ended unexpectedly, one sentence each.
@@ -151,6 +154,7 @@ impl Simulation {
             ended: 0,
             final_reads_from: None,
             final_write_acknowledged: None,
+            unread: Vec::new(),
         }
     }
 
@@ -195,8 +199,9 @@ impl Simulation {
         self.interrupt.take().is_some_and(|interrupt| interrupt())
     }
 
-    /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes.
-    pub fn run_final_checks(&mut self) {
+    /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes. Returns whether the last write
+    /// was acknowledged, and the run goes on.
+    pub fn run_final_checks(&mut self) -> bool {
         let world = &mut self.world;
         world.observer.end();
         // Every operation has a deadline, and groups may have long timeouts.
@@ -212,13 +217,13 @@ impl Simulation {
         self.ended = world.load_time();
         world.finish_sessions(FINAL_CHECK_TIMEOUT);
         if world.violation.is_some() {
-            return;
+            return false;
         }
         self.final_reads_from = Some(world.load_time());
         world.read_every_key(FINAL_CHECK_TIMEOUT);
         world.read_keys_of_sessions(FINAL_CHECK_TIMEOUT);
         if world.violation.is_some() {
-            return;
+            return false;
         }
         let is_acknowledged = world.final_write(FINAL_CHECK_TIMEOUT);
         self.final_write_acknowledged = Some(is_acknowledged);
@@ -226,9 +231,10 @@ impl Simulation {
             world.wait_for_watches(world.clients.probe_index, FINAL_CHECK_TIMEOUT);
         }
         world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
-        if is_acknowledged && self.reads_at_every_node && world.clients.has_groups() {
-            world.read_at_every_node(FINAL_CHECK_TIMEOUT);
+        if is_acknowledged && self.reads_at_every_node {
+            self.unread = world.read_at_every_node(FINAL_CHECK_TIMEOUT);
         }
+        is_acknowledged && world.violation.is_none()
     }
 
     /// The number of nodes so far, including those that have joined.
@@ -269,6 +275,7 @@ impl Simulation {
             ended: self.ended,
             final_reads_from: self.final_reads_from,
             final_write_acknowledged: self.final_write_acknowledged,
+            unread: self.unread,
             halt: world.violation.map(|violation| Halt {
                 seen: violation.at,
                 frozen: violation.at,

@@ -1,6 +1,6 @@
 //! When clients tried to use a service of the store, and when it answered.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use record::{Event, EventKind, Function, MISMATCH, Nanos};
 
@@ -8,7 +8,7 @@ use super::writes::AckedWrite;
 use super::{Period, invocations};
 
 /// Clients that pause for more than 1/N of a deadline have not kept trying.
-const PAUSES_PER_DEADLINE: Nanos = 3;
+pub(super) const PAUSES_PER_DEADLINE: Nanos = 3;
 
 /// The attempts to use one service, such as the reads at one node.
 #[derive(Debug, Default)]
@@ -20,13 +20,12 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    /// The attempts of a client that tries continuously during `period`, and of which only the answers are known.
-    pub(crate) fn without_pause(period: Period, mut answered: Vec<Nanos>) -> Attempts {
+    /// The attempts of a client of which only the answers are known. It tries whenever one of these `attempts` is open.
+    pub(crate) fn beside(attempts: &[&Attempts], mut answered: Vec<Nanos>) -> Attempts {
         answered.sort_unstable();
-        Attempts {
-            tried: vec![period],
-            answered,
-        }
+        let mut tried = Vec::from_iter(attempts.iter().flat_map(|attempts| &attempts.tried).copied());
+        tried.sort_by_key(|attempt| attempt.until);
+        Attempts { tried, answered }
     }
 
     /// The attempts of a watch, which waits from the acknowledgement of each of `changes` until `end`, or until its first message after
@@ -60,6 +59,22 @@ impl Attempts {
         Some(Period { from, until })
     }
 
+    /// Whether an answer came within `period`.
+    pub(crate) fn has_answer(&self, period: Period) -> bool {
+        let first = self
+            .answered
+            .get(self.answered.partition_point(|at| *at < period.from));
+        first.is_some_and(|at| *at <= period.until)
+    }
+
+    /// Whether an attempt was open at some time within `period`.
+    pub(crate) fn has_attempt(&self, period: Period) -> bool {
+        let ended = self.tried.partition_point(|attempt| attempt.until < period.from);
+        self.tried[ended..]
+            .iter()
+            .any(|attempt| attempt.from <= period.until)
+    }
+
     /// The number of attempts within `period` that got no answer.
     pub(crate) fn unanswered(&self, period: Period) -> usize {
         let is_within = |at: Nanos| period.from <= at && at <= period.until;
@@ -67,8 +82,9 @@ impl Attempts {
         tried.count() - self.answered.iter().filter(|at| is_within(**at)).count()
     }
 
-    /// The first period of more than `limit` within one of `stretches` in which clients kept trying, and got no answer.
-    pub(crate) fn first_outage(&self, stretches: &[Period], limit: Nanos) -> Option<Period> {
+    /// The first period of more than `limit` within one of `stretches` in which clients kept trying, and got no answer. See
+    /// [`Attempts::tries`] for `calm`.
+    pub(crate) fn first_outage(&self, stretches: &[Period], limit: Nanos, calm: &[Period]) -> Option<Period> {
         let answers = || self.answered.iter().copied();
         let silences = [0]
             .into_iter()
@@ -79,25 +95,37 @@ impl Attempts {
             .filter(|silence| silence.length() > limit)
             .flat_map(|silence| stretches.iter().map(move |stretch| stretch.within(silence)))
             .filter(|silence| silence.length() > limit)
-            .find_map(|silence| self.kept_trying(silence, limit))
+            .flat_map(|silence| self.tries(silence, limit, calm))
+            .find(|tried| tried.length() > limit)
     }
 
-    /// The first part of `period` of more than `limit` that attempts cover, but for short pauses.
-    fn kept_trying(&self, period: Period, limit: Nanos) -> Option<Period> {
+    /// The parts of `period` that attempts cover, but for short pauses. A fault may lose a request or its response, however long the client
+    /// waits. So an attempt has to be repeated within the deadline `limit`, unless a whole deadline of it lies within a `calm` period.
+    pub(crate) fn tries(&self, period: Period, limit: Nanos, calm: &[Period]) -> Vec<Period> {
+        let pause = limit / PAUSES_PER_DEADLINE;
+        let as_counted = |&Period { from, until }: &Period| {
+            let is_calm = || {
+                calm.iter()
+                    .any(|calm| calm.from <= from && from + limit <= calm.until)
+            };
+            let end = from + limit - pause;
+            let until = if until <= end || is_calm() { until } else { end };
+            Period { from, until }.within(period)
+        };
         let ended = self.tried.partition_point(|attempt| attempt.until < period.from);
-        let attempts = self.tried[ended..].iter().map(|attempt| attempt.within(period));
+        let attempts = self.tried[ended..].iter().map(as_counted);
         let mut attempts: Vec<Period> = attempts.filter(|attempt| attempt.from <= attempt.until).collect();
         attempts.sort_unstable_by_key(|attempt| attempt.from);
         let mut covered: Vec<Period> = Vec::new();
         for attempt in attempts {
             match covered.last_mut() {
-                Some(last) if attempt.from <= last.until + limit / PAUSES_PER_DEADLINE => {
+                Some(last) if attempt.from <= last.until.saturating_add(pause) => {
                     last.until = last.until.max(attempt.until);
                 }
                 _ => covered.push(attempt),
             }
         }
-        covered.into_iter().find(|covered| covered.length() > limit)
+        covered
     }
 }
 
@@ -108,6 +136,8 @@ pub(crate) struct Services<'a> {
     pub(crate) reads: Attempts,
     /// Writes, wherever they went. A refusal is an answer too.
     pub(crate) writes_or_refusals: Attempts,
+    /// The operations of session clients.
+    pub(crate) sessions: Attempts,
     /// The operations that ended at each node.
     pub(crate) nodes: BTreeMap<&'a str, NodeServices>,
 }
@@ -124,14 +154,29 @@ pub(crate) struct NodeServices {
 }
 
 impl<'a> Services<'a> {
-    /// The attempts in a history.
-    pub(crate) fn from_events(events: &'a [Event]) -> Services<'a> {
+    /// The attempts in a history. Only sessions use the `session_keys`.
+    pub(crate) fn from_events(events: &'a [Event], session_keys: &BTreeSet<&str>) -> Services<'a> {
         let mut ended: Vec<(Nanos, &Event)> = invocations::ended(events).collect();
         // Several clients append to a history, each in the order of its own events.
         ended.sort_by_key(|(_, event)| event.time);
         let mut services = Services::default();
         for (from, event) in ended {
             services.add(from, event);
+            if session_keys.contains(event.key.as_str()) {
+                let until = event.time;
+                services.sessions.add(Period { from, until }, false);
+            }
+        }
+        for invocation in invocations::unfinished(events) {
+            let (from, until) = (invocation.time, Nanos::MAX);
+            let attempts = match invocation.f {
+                Function::Read => &mut services.reads,
+                _ => &mut services.writes_or_refusals,
+            };
+            attempts.add(Period { from, until }, false);
+            if session_keys.contains(invocation.key.as_str()) {
+                services.sessions.add(Period { from, until }, false);
+            }
         }
         services
     }
@@ -173,7 +218,8 @@ mod tests {
             acked: started + 2,
         });
         let run = Period { from: 0, until: 100 };
-        let outage = |messages| Attempts::of_watch(&changes, messages, run.until).first_outage(&[run], 5);
+        let outage =
+            |messages| Attempts::of_watch(&changes, messages, run.until).first_outage(&[run], 5, &[run]);
         assert_eq!(outage(vec![11, 53]), None);
         assert_eq!(outage(vec![11]), Some(Period { from: 52, until: 100 }));
     }
@@ -190,7 +236,7 @@ mod tests {
             attempts.add(Period { from, until }, !(10..40).contains(&from));
         }
         let (from, until) = stretch;
-        let outage = attempts.first_outage(&[Period { from, until }], 12)?;
+        let outage = attempts.first_outage(&[Period { from, until }], 12, &[Period { from, until }])?;
         Some((outage.from, outage.until))
     }
 
@@ -201,6 +247,11 @@ mod tests {
         assert_eq!(outage(0..50, 1, (20, 32)), None, "the stretch is too short");
         assert_eq!(outage((0..50).step_by(10), 1, (0, 50)), None, "rare attempts");
         assert_eq!(outage([10].into_iter(), 20, (0, 50)), Some((10, 30)), "one hangs");
+        assert_eq!(
+            outage([10].into_iter(), 40, (11, 50)),
+            None,
+            "a fault may have lost it"
+        );
         assert_eq!(outage(0..15, 1, (0, 50)), None, "the clients have ended");
     }
 }

@@ -1,6 +1,6 @@
 //! Pairs the events of a history while it grows.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use foldhash::fast::FixedState;
 use record::{Event, EventKind, Nanos};
@@ -13,6 +13,11 @@ impl Invocations {
     /// Takes the next event. If an operation has succeeded with it, returns when that began.
     pub(crate) fn follow(&mut self, event: &Event) -> Option<Nanos> {
         self.pair(event).filter(|_| event.kind == EventKind::Ok)
+    }
+
+    /// When each open operation began.
+    pub(crate) fn starts(&self) -> impl Iterator<Item = Nanos> {
+        self.0.values().copied()
     }
 
     /// Like `follow`, for an operation with any outcome.
@@ -31,4 +36,14 @@ pub(crate) fn ended(events: &[Event]) -> impl Iterator<Item = (Nanos, &Event)> {
     events
         .iter()
         .filter_map(move |event| Some((open.pair(event)?, event)))
+}
+
+/// The invocations of the operations that have never ended.
+pub(crate) fn unfinished(events: &[Event]) -> impl Iterator<Item = &Event> {
+    let mut later = HashSet::with_hasher(FixedState::default());
+    let last = events
+        .iter()
+        .rev()
+        .filter(move |event| later.insert(event.process));
+    last.filter(|event| event.kind == EventKind::Invoke)
 }

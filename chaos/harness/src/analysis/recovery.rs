@@ -103,6 +103,12 @@ impl<'a> Leaders<'a> {
         (later > 0).then(|| self.0.get(later).copied()).flatten()
     }
 
+    /// The last leader before `period`, unless another one follows within it.
+    pub(crate) fn throughout(&self, period: Period) -> Option<&'a str> {
+        let last = self.0[..self.0.partition_point(|leader| leader.at <= period.until)].last()?;
+        (last.at <= period.from).then_some(last.node)
+    }
+
     /// The longest part of `period` in which each leader was replaced within `tenure`, with the number of its leaders.
     pub(crate) fn longest_churn(&self, period: Period, tenure: Nanos) -> Option<(Period, usize)> {
         let later = &self.0[self.0.partition_point(|leader| leader.at < period.from)..];

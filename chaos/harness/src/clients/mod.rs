@@ -8,6 +8,7 @@
 //! [`checker`](checker::check_observations) judges it. Their operations on single keys are part of the history.
 
 mod connected;
+mod single;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::connected::{Connected, connect};
+pub(crate) use self::single::single_call;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]

@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::SeedableRng;
 use record::requests::Act;
 use record::{Nanos, NodeSample};
 
 use super::availability::{Availability, InjectedFault, Needs, Tolerance};
 use super::{Data, Fault};
-use crate::testbed::{Injection, Result, Testbed};
+use crate::testbed::{Result, Testbed};
 
 /// The run waits this long past a deadline, so that the history shows that the deadline was missed.
 const MARGIN: Duration = Duration::from_secs(2);
@@ -96,7 +94,7 @@ impl Obligations {
             return false;
         };
         let events = testbed.monitor().events();
-        !events.has_written(since)
+        events.owes_write(since)
             || events.answers(|answers| {
                 answers.owes_reads(since) || nodes.iter().any(|node| answers.node_owes(*node, since))
             })
@@ -179,45 +177,29 @@ impl Obligations {
         }
     }
 
-    /// Repeats the transfer or snapshot that the fault with this number has requested for `node` in vain. A single one may fail in any
+    /// Repeats the transfer or snapshot that a fault has requested for `node` in vain. A single one may fail in any
     /// store, for example if the node is behind.
-    pub(super) async fn repeat(
-        &self,
-        testbed: &mut impl Testbed,
-        number: usize,
-        act: Act,
-        node: usize,
-    ) -> Result {
+    pub(super) async fn repeat(&self, testbed: &mut impl Testbed, act: Act, node: usize) -> Result {
         if leads_already(testbed, act, node) || !testbed.running()[node] {
             return Ok(());
         }
         let (requests, name) = (testbed.monitor().log().requests().clone(), testbed.name(node));
         requests.begin(act, &name, testbed.now());
-        let done = self.request_until_done(testbed, number, act, node).await;
+        let done = self.request_until_done(testbed, act, node).await;
         requests.end(&name, testbed.now(), matches!(done, Ok(true)));
         done.map(drop)
     }
 
-    async fn request_until_done(
-        &self,
-        testbed: &mut impl Testbed,
-        number: usize,
-        act: Act,
-        node: usize,
-    ) -> Result<bool> {
-        let (end, nodes) = (self.patience_ends(testbed.now()), [node]);
+    async fn request_until_done(&self, testbed: &mut impl Testbed, act: Act, node: usize) -> Result<bool> {
+        let end = self.patience_ends(testbed.now());
         let pause = (self.deadline / ATTEMPTS_PER_DEADLINE).as_nanos() as Nanos;
-        // A request makes no random choice.
-        let mut rng = ChaCha8Rng::seed_from_u64(0);
-        testbed.defer_proofs(false);
         while testbed.now() < end {
-            let mut injection = Injection::new(number, &nodes, Duration::ZERO, &mut rng);
-            if act == Act::Snapshot {
-                testbed.take_snapshots(&mut injection).await?;
-            } else {
-                testbed.transfer_leadership(&mut injection).await?;
-            }
-            if injection.evidence.iter().any(|evidence| evidence.effective) {
+            if testbed
+                .request(act, node)
+                .await?
+                .iter()
+                .any(|evidence| evidence.effective)
+            {
                 return Ok(true);
             }
             if !testbed.wait_until(testbed.now() + pause).await {

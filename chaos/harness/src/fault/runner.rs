@@ -12,6 +12,7 @@ use super::injector::{Injector, condition_never_held};
 use super::pacer::Step;
 use super::schedule::{FaultAction, Next, Schedule};
 use super::{Fault, Obligations, Pacer, PlannedFault};
+use crate::probes::Rounds;
 use crate::testbed::{Result, Testbed, neutral_evidence};
 
 pub(crate) struct FaultRunner {
@@ -107,9 +108,10 @@ impl FaultRunner {
 
     /// Injects and heals the faults of `plan`. Their times count from `begin`; the run lasts for `length`. With episodes, it returns
     /// when those are over; but not before the run is, if there is a plan too.
-    pub(crate) async fn run(
+    pub(crate) async fn run<T: Testbed>(
         &mut self,
-        testbed: &mut impl Testbed,
+        testbed: &mut T,
+        probes: &mut impl Rounds<T>,
         plan: &[PlannedFault],
         begin: Nanos,
         length: Duration,
@@ -120,6 +122,7 @@ impl FaultRunner {
         let pacer = self.pacer.clone();
         let begin = || begin + pacer.as_ref().map_or(0, Pacer::delay);
         while !self.must_abort(testbed) {
+            self.update_deadline(testbed);
             let now = elapsed(testbed, begin());
             let monitor = testbed.monitor();
             match schedule.next(now, |condition| monitor.holds(condition)) {
@@ -127,7 +130,7 @@ impl FaultRunner {
                     let (mut wakeup, end) = (Wakeup::NEVER, begin() + length.as_nanos() as Nanos);
                     self.repeat_request_after_episode(testbed).await;
                     if let Some(order) = self.next_step(testbed, end, &mut wakeup) {
-                        self.obey(testbed, order, &report).await;
+                        self.obey(testbed, probes, order, &report).await;
                         continue;
                     }
                     match (next, &self.episodes) {
@@ -207,13 +210,41 @@ impl FaultRunner {
         }
     }
 
-    /// The step of an episode that is due, if any. Episodes have to fit in before `end`.
-    fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
-        let (episodes, obligations) = (self.episodes.as_mut()?, self.obligations.as_mut()?);
-        if let Some(pacer) = &self.pacer {
+    /// A measured deadline grows with what the episodes have waited for. It also decides when clients count as having stopped to ask.
+    fn update_deadline(&mut self, testbed: &impl Testbed) {
+        let Some(obligations) = &mut self.obligations else {
+            return;
+        };
+        if let (Some(pacer), Some(_)) = (&self.pacer, &self.episodes) {
             obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
         }
-        let obligations = &*obligations;
+        let deadline = obligations.deadline.as_nanos() as Nanos;
+        testbed
+            .monitor()
+            .events()
+            .answers(|answers| answers.set_deadline(deadline));
+    }
+
+    /// Probes the nodes that the next episode may restart, unless the background excuses a node. After a miss, no episode begins.
+    async fn probe<T: Testbed>(&mut self, testbed: &mut T, probes: &mut impl Rounds<T>, nodes: &[usize]) {
+        let Some((episodes, obligations)) = self.episodes.as_mut().zip(self.obligations.as_ref()) else {
+            return;
+        };
+        let faults = self
+            .injector
+            .injected_faults(&self.faults)
+            .map(|(_, injected)| injected);
+        let are_all_due = obligations
+            .excused_nodes(testbed, faults)
+            .is_some_and(|excused| excused.is_empty());
+        if are_all_due && !probes.round(testbed, nodes, obligations.deadline).await {
+            episodes.end_early();
+        }
+    }
+
+    /// The step of an episode that is due, if any. Episodes have to fit in before `end`.
+    fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
+        let (episodes, obligations) = (self.episodes.as_mut()?, self.obligations.as_ref()?);
         let injected_faults = || {
             self.injector
                 .injected_faults(&self.faults)
@@ -275,15 +306,14 @@ impl FaultRunner {
                 let has_failed =
                     numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
                 let act = obligations.owed(injected.fault).filter(|_| has_failed)?;
-                (!injected.window.targets.is_empty()).then_some((number, act, &injected.window.targets))
+                (!injected.window.targets.is_empty()).then_some((act, &injected.window.targets))
             });
         let failed: Vec<_> = failed.collect();
-        let last =
-            [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(_, other, _)| *other == act));
-        for &(number, act, targets) in last.into_iter().flatten() {
+        let last = [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(other, _)| *other == act));
+        for &(act, targets) in last.into_iter().flatten() {
             for node in 0..testbed.running().len() {
                 if targets.contains(&testbed.name(node))
-                    && let Err(error) = obligations.repeat(testbed, number, act, node).await
+                    && let Err(error) = obligations.repeat(testbed, act, node).await
                 {
                     testbed
                         .errors()
@@ -294,7 +324,13 @@ impl FaultRunner {
         !failed.is_empty()
     }
 
-    async fn obey(&mut self, testbed: &mut impl Testbed, order: Order, report: &impl Fn(FaultProgress)) {
+    async fn obey<T: Testbed>(
+        &mut self,
+        testbed: &mut T,
+        probes: &mut impl Rounds<T>,
+        order: Order,
+        report: &impl Fn(FaultProgress),
+    ) {
         let (from, next) = (testbed.now(), self.faults.len());
         let (action, number, result) = match order {
             Order::Inject(fault, aim, seed) => {
@@ -321,6 +357,7 @@ impl FaultRunner {
                 }
                 return self.clear_breakpoint(testbed, id).await;
             }
+            Order::Probe(nodes) => return self.probe(testbed, probes, &nodes).await,
             Order::Skip(fault, label, why) => {
                 let label = self.injector.give_up(from, next, &fault, Some(label), why);
                 self.faults.push(fault);
@@ -482,7 +519,14 @@ mod tests {
             failing,
             ..Fake::new(3)
         };
-        run_now(runner.run(&mut testbed, &scenario.expand(), 0, scenario.duration.0, |_| {}));
+        run_now(runner.run(
+            &mut testbed,
+            &mut (),
+            &scenario.expand(),
+            0,
+            scenario.duration.0,
+            |_| {},
+        ));
         run_now(runner.heal_all(&mut testbed));
         testbed
     }

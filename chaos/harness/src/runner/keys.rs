@@ -105,6 +105,11 @@ impl Keys {
         &self.probe
     }
 
+    /// Key of the probes of each node's services.
+    pub(super) fn of_services(&self) -> String {
+        crate::probes::probe_key(self.own_prefix())
+    }
+
     pub(super) fn shard_probes(&self) -> &[String] {
         &self.shard_probes
     }
@@ -128,7 +133,7 @@ impl Keys {
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let keys: Arc<[String]> = load
             .chain(sessions)
-            .chain([self.probe.clone()])
+            .chain([self.probe.clone(), self.of_services()])
             .chain(self.shard_probes.clone())
             .collect();
         let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);

@@ -89,13 +89,20 @@ pub(super) struct ClientRecorder {
     pub(super) own_names: NodeNames,
 }
 
-impl EventSink for ClientRecorder {
-    fn event(&self, mut event: Event) -> ControlFlow<()> {
+impl ClientRecorder {
+    /// Like [`EventSink::event`], for an event that names its node as the record does.
+    pub(super) fn record(&self, mut event: Event) -> ControlFlow<()> {
         event.time = self.clock.now();
-        self.own_names.translate_event(&mut event);
         let result = self.recorder.append(&event);
         self.recorder.lock().keep_error(result)?;
         self.online.check_event(&event)
+    }
+}
+
+impl EventSink for ClientRecorder {
+    fn event(&self, mut event: Event) -> ControlFlow<()> {
+        self.own_names.translate_event(&mut event);
+        self.record(event)
     }
 
     fn observe(&self, mut observation: Observation) {

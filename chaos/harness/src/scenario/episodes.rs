@@ -21,6 +21,9 @@ impl Scenario {
             episodes: self.episodes.clone(),
             failover_time,
             listed: self.faults.len(),
+            // Probes would delay the faults of a list.
+            probes_before_restarts: self.services() == super::Services::BeforeRestarts
+                && self.faults.is_empty(),
             seed,
         })
     }

@@ -77,6 +77,7 @@ mod parse;
 mod plan;
 mod random;
 mod scale;
+mod services;
 mod transactions;
 
 pub use crate::fault::*;
@@ -98,6 +99,7 @@ pub(crate) use locks::Locks;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
 pub(crate) use parse::Overrides;
 pub(crate) use scale::Scale;
+pub(crate) use services::{AtEachNode, Services};
 pub(crate) use transactions::Transactions;
 
 /// File in a run folder: the scenario with all defaults and random choices written out.

@@ -170,6 +170,9 @@ pub struct Checks {
     pub converges: Within,
     /// After each fault is healed, a write succeeds within this time.
     pub recovers_within: Within,
+    /// What each node has to show when the suite asks it. The default is `all`, or `clients` for a store file without `correct-adapter`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) services: Option<super::Services>,
     /// Limits on response times. By default there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) latency: Option<Spanned<LatencyLimits>>,
@@ -404,6 +407,7 @@ impl Default for Checks {
             one_leader_per_term: true,
             converges: Within::DEFAULT,
             recovers_within: Within::DEFAULT,
+            services: None,
             latency: None,
             mutual_exclusion: None,
             fencing_tokens: None,

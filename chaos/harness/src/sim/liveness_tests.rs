@@ -41,16 +41,44 @@ fn clients_that_write_too_seldom_or_wait_too_briefly_accuse_no_store() {
                      \x20 - { mix: { get: 1 }, rate: 20/s, timeout: 100ms }\n\
                      \x20 - { at: leader, mix: { put: 1 }, rate: 20/s, timeout: 2s }\n\
                      faults: [latency: { target: all, delay: 50ms, at: 1s, for: 5s }]";
-    for (rest, remedy) in [
-        (seldom, "raise their `rate`"),
-        (impatient, "raise their `timeout`"),
-    ] {
+    for (rest, remedy) in [(seldom, "100 required"), (impatient, "raise their `timeout`")] {
         let text = format!("name: blind\nchecks: {{ recovers_within: 3s }}\n{rest}\n");
         let scenario = Scenario::parse("blind.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let verdict = simulate(&scenario, 1, true).verdict;
         assert_eq!(verdict.outcome, Outcome::Inconclusive, "{verdict:#?}");
         let mut checks = verdict.checks.iter();
         assert!(checks.any(|check| check.detail.contains(remedy)), "{verdict:#?}");
+    }
+}
+
+/// The last write may reach a watch before its own client, a write may fail long before the next one, and a wait may see no write at all.
+#[test]
+fn a_load_that_hardly_ever_writes_accuses_no_store() {
+    let listed = "faults: [snapshot: { target: leader, at: 4s }, kill: { target: leader, at: 6s, for: 1s }]";
+    let episodes =
+        "episodes: [{ name: one, times: 3, steps: [kill: { target: leader, for: 1T, hold: true }] }]";
+    for (at, faults) in [
+        ("leader", listed),
+        ("leader", episodes),
+        ("each-node", listed),
+        ("each-node", episodes),
+    ] {
+        let text = format!(
+            "name: rare\nduration: 20s\nchecks: {{ recovers_within: 3s, converges: 3s }}\n{faults}\nworkload:\n  sessions: 0\n  groups:\n\
+             \x20 - {{ mix: {{ get: 1 }}, rate: 10/s, timeout: 1s }}\n\
+             \x20 - {{ at: {at}, mix: {{ put: 1 }}, rate: 0.2/s, timeout: 1s }}\n"
+        );
+        let scenario = Scenario::parse("rare.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let verdict = simulate(&scenario, testkit::seed_or(2), true).verdict;
+        assert!(
+            matches!(verdict.outcome, Outcome::Pass | Outcome::Inconclusive),
+            "{verdict:#?}"
+        );
+        let mut checks = verdict.checks.iter();
+        assert!(
+            !checks.any(|check| check.detail.contains("no further episode began")),
+            "{verdict:#?}"
+        );
     }
 }
 

@@ -27,20 +27,25 @@ mod episode_tests;
 #[cfg(test)]
 mod liveness_tests;
 #[cfg(test)]
+mod probe_tests;
+#[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
 use engine::auxiliary::AuxiliaryConfig;
-use record::{Check, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+use record::{
+    Check, CheckName, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict,
+};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
 
-use self::testbed::SimulatedCluster;
+use self::testbed::{SimulatedClients, SimulatedCluster};
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
-use crate::scenario::{Demands, Reads, Refusal, Scenario, admit};
+use crate::probes::{Prober, probe_key};
+use crate::scenario::{AtEachNode, Demands, Reads, Refusal, Scenario, admit};
 use crate::symptom::Symptom;
 use crate::syntax::Within;
 use crate::testbed::{Engine, run_now};
@@ -243,6 +248,7 @@ fn names(scenario: &Scenario) -> Vec<String> {
 struct Run {
     testbed: SimulatedCluster,
     faults: FaultRunner,
+    prober: Prober<SimulatedClients>,
     plan: Vec<PlannedFault>,
     interrupted: bool,
 }
@@ -281,7 +287,10 @@ impl Run {
             interrupt: interrupt
                 .map(|interrupt| -> Box<dyn Fn() -> bool> { Box::new(move || *interrupt.borrow()) }),
         });
+        let guarantees = scenario.guarantees(&scenario.given_settings(&[]));
+        let probes = scenario.probe_plan(None, &guarantees, AtEachNode::REFERENCE);
         let mut run = Run {
+            prober: Prober::new(SimulatedClients, probes, &probe_key(None)),
             testbed: SimulatedCluster::new(simulation, monitor),
             faults: FaultRunner::new(seed)
                 .with_obligations(scenario.obligations())
@@ -291,21 +300,27 @@ impl Run {
         };
         // Nodes log every injected fault, which is of no interest here.
         let no_logs = tracing::subscriber::NoSubscriber::default();
-        tracing::subscriber::with_default(no_logs, || run.run_phases(scenario.duration.0));
+        tracing::subscriber::with_default(no_logs, || run.run_phases(scenario));
         run
     }
 
-    fn run_phases(&mut self, length: Duration) {
-        let testbed = &mut self.testbed;
+    fn run_phases(&mut self, scenario: &Scenario) {
+        let (testbed, length) = (&mut self.testbed, scenario.duration.0);
         if testbed.simulation.start_load() {
-            run_now(self.faults.run(testbed, &self.plan, 0, length, |_| {}));
+            run_now(
+                self.faults
+                    .run(testbed, &mut self.prober, &self.plan, 0, length, |_| {}),
+            );
             let end = match &self.faults.episodes {
                 Some(_) => Duration::from_nanos(testbed.simulation.now()),
                 None => length,
             };
             self.interrupted = testbed.simulation.end_load(end);
             run_now(self.faults.heal_all(testbed));
-            testbed.simulation.run_final_checks();
+            if testbed.simulation.run_final_checks() {
+                let deadline = scenario.obligations().map(|obligations| obligations.deadline);
+                run_now(self.prober.last_round(testbed, deadline.unwrap_or_default()));
+            }
         }
     }
 
@@ -317,7 +332,17 @@ impl Run {
             started: 0,
             ended: observed.ended,
         };
+        let unread_nodes = observed.unread.first().map(|(node, keys)| {
+            let keys = record::format::count(*keys, "key");
+            let what = format!(
+                "the final reads at n{} are incomplete: {keys} could not be read",
+                node + 1
+            );
+            CheckName::ServesAgain.check(CheckStatus::Inconclusive, what)
+        });
         let mut record = RunRecord {
+            unread_nodes,
+            probes: self.prober.into_report(),
             events: observed.events,
             observations: observed.observations,
             samples: self.testbed.monitor.log().take_samples(),

@@ -1,13 +1,17 @@
 //! The simulated cluster as a testbed.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use record::{Evidence, Nanos};
+use engine::auxiliary::{Request, Response};
+use record::{Event, Evidence, Nanos};
 use server::faults::DamageKind;
 use simulator::{AdminRequests, ClockSkew, ObservedEvent, Simulation, Stopping};
+use tonic::Status;
 use tracer::Model;
 
 use crate::monitor::Monitor;
+use crate::probes::ProbeClients;
 use crate::syntax::{Drift, Jump};
 use crate::testbed::{
     Awaited, DiskTrouble, Injection, LinkFault, Occurrence, PowerCut, Proof, Result, RunErrors, Testbed,
@@ -42,6 +46,25 @@ impl SimulatedCluster {
             stops: BTreeMap::new(),
             requests: BTreeMap::new(),
         }
+    }
+}
+
+/// The clients of the probes, which are part of the simulation.
+pub(super) struct SimulatedClients;
+
+impl ProbeClients<SimulatedCluster> for SimulatedClients {
+    async fn request(
+        &mut self,
+        testbed: &mut SimulatedCluster,
+        node: usize,
+        request: Request,
+        timeout: Duration,
+    ) -> std::result::Result<Response, Status> {
+        testbed.simulation.call(node, request, timeout)
+    }
+
+    fn record(&mut self, testbed: &mut SimulatedCluster, event: Event) {
+        testbed.simulation.record(event);
     }
 }
 

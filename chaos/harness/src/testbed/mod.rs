@@ -22,6 +22,8 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use record::requests::Act;
 use reports::record::{Evidence, Nanos};
 use server::faults::DamageKind;
 use tracer::Model;
@@ -149,19 +151,21 @@ pub(crate) trait Testbed {
             .or_else(|| self.monitor().leader())
     }
 
-    /// The nodes that do not run, or have not shown after `since` that they serve.
+    /// The nodes that do not run, or have not shown after `since` that they serve, although they could have.
     fn not_serving(&self, since: Nanos) -> Vec<usize> {
         let (running, events) = (self.running(), self.monitor().events());
-        let serves = |node: &usize| running[*node] && events.has_served(*node, since);
+        let serves = |node: &usize| {
+            running[*node] && (events.has_served(*node, since) || events.is_unasked(*node, since))
+        };
         (0..running.len()).filter(|node| !serves(node)).collect()
     }
 
-    /// Whether every node has shown after `since` that it serves, a write has succeeded, and one node leads if the store has roles.
+    /// Whether every node has shown after `since` that it serves, no write is owed, and one node leads if the store has roles.
     fn all_serve(&self, since: Nanos) -> bool {
         let events = self.monitor().events();
         // The leader may be a node that has joined.
         let has_leader = self.leader().is_some() || self.monitor().leader_name().is_some();
-        self.not_serving(since).is_empty() && events.has_written(since) && (has_leader || !events.has_roles())
+        self.not_serving(since).is_empty() && !events.owes_write(since) && (has_leader || !events.has_roles())
     }
 
     /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].
@@ -258,6 +262,20 @@ pub(crate) trait Testbed {
 
     /// Requests snapshots.
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result;
+
+    /// Requests a snapshot of a node, or else a transfer to it, apart from any fault. Waits for the outcome.
+    async fn request(&mut self, act: Act, node: usize) -> Result<Vec<Evidence>> {
+        // A request makes no random choice, and leaves nothing to undo.
+        let (mut rng, nodes) = (ChaCha8Rng::seed_from_u64(0), [node]);
+        let mut injection = Injection::new(usize::MAX, &nodes, Duration::ZERO, &mut rng);
+        self.defer_proofs(false);
+        if act == Act::Snapshot {
+            self.take_snapshots(&mut injection).await?;
+        } else {
+            self.transfer_leadership(&mut injection).await?;
+        }
+        Ok(injection.evidence)
+    }
 
     /// Requests the removal of the target, an original member: once from the node `via`, or else from the leader until it is done. Does
     /// not wait for the result. The process keeps running.

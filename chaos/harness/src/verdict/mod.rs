@@ -90,6 +90,8 @@ pub(crate) struct RunRecord {
     pub(crate) final_write_acknowledged: Option<bool>,
     /// The check `serves_again`, if a node could not be read after that write.
     pub(crate) unread_nodes: Option<Check>,
+    /// What the nodes have shown when the suite asked them.
+    pub(crate) probes: crate::probes::ProbeReport,
     pub(crate) errors: RunErrors,
     /// What the tracers have seen since the start of the load.
     pub(crate) file_operations: Vec<tracer::SeenOperation>,
@@ -254,7 +256,10 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
     if scenario.cluster.target.assumes(Assumption::TermPerLeader)
         && record.unsupported_checks.iter().all(has_terms)
     {
-        leaders_replaced(&mut record.windows, &record.plan, &record.samples);
+        // The probes change leaders too.
+        let probed = record.probes.last_round_from.unwrap_or(Nanos::MAX);
+        let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];
+        leaders_replaced(&mut record.windows, &record.plan, samples);
     }
     Measured {
         phases: validity::phases(&record.windows, record.load.started, end),
@@ -313,7 +318,14 @@ pub(crate) fn verdict(
     if whole_load && !record.interrupted {
         checks.extend(liveness::checks(scenario, nodes, record, measured));
     }
-    checks.extend(record.unread_nodes.clone().or_else(|| final_write(record)));
+    let final_reads = record.unread_nodes.clone().or_else(|| final_write(record));
+    checks.extend(liveness::services::extend(
+        scenario,
+        nodes,
+        record,
+        measured,
+        final_reads,
+    ));
     // An outage is the better reason, and makes operations slow too.
     if whole_load && !record.interrupted {
         checks.extend(latency::check(scenario, record));
@@ -347,7 +359,8 @@ pub(crate) fn verdict(
         verdict.reason =
             "interrupted; all faults were healed, and no violation was found until then".to_owned();
     }
-    for note in notes.iter().chain(&errors.notes) {
+    let unprobed: Vec<String> = record.probes.skipped_nodes().collect();
+    for note in notes.iter().chain(&errors.notes).chain(&unprobed) {
         judgement.state(&format!("note: {note}"));
     }
     if !whole_load && record.final_reads_from.is_none() && scenario.checks.lost_writes == LostWrites::None {

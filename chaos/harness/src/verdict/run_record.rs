@@ -43,6 +43,7 @@ impl RunRecord {
             final_integrity_errors: 0,
             final_write_acknowledged: None,
             unread_nodes: None,
+            probes: Default::default(),
             file_operations: Vec::new(),
             errors: RunErrors::default(),
             unreported_damage,

@@ -167,7 +167,13 @@ fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
         let write_at = writes.first_pending_from(window.injecting);
         window.injected.is_some() && write_at.is_none_or(|write_at| write_at > until)
     });
-    without_writes.map(|(window, _)| window.label.clone()).collect()
+    let labels: Vec<String> = without_writes.map(|(window, _)| window.label.clone()).collect();
+    // Episodes also fall into phases of the load without writes. It is enough if some of their faults have met a write.
+    let injected = record.windows.iter().filter(|window| window.injected.is_some());
+    if !record.episodes.is_empty() && labels.len() < injected.count() {
+        return Vec::new();
+    }
+    labels
 }
 
 /// Joins the first reasons, with a count for repeated ones.

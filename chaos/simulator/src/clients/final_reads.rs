@@ -56,6 +56,12 @@ impl Clients {
         });
     }
 
+    /// The number of keys for which the last pass has got no answer.
+    pub(crate) fn unread_keys(&mut self) -> u64 {
+        let reads = self.final_reads.as_mut();
+        reads.map_or(0, |reads| std::iter::from_fn(|| reads.next_key()).count() as u64)
+    }
+
     pub(super) fn start_final_reads(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) {
         while self.in_flight.len() < CONCURRENT_MAX
             && let Some(reads) = &mut self.final_reads

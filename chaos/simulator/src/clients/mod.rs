@@ -41,7 +41,7 @@ const BACKOFF: Nanos = 20_000_000;
 /// Room for the history of a long run, which is not copied as it grows. Pages that stay unused cost nothing.
 const EVENTS_EXPECTED: usize = 1 << 17;
 /// The key of writes that are not in the history.
-pub(super) const PROBE_KEY: &str = "whitewater-probe";
+const PROBE_KEY: &str = "whitewater-probe";
 
 /// The next step of an operation.
 #[derive(Debug)]

@@ -142,9 +142,4 @@ impl Node {
             .replies
             .push((ticket, self.core().term(), Reply::Found(found)));
     }
-
-    /// The index of the last change of a key, as a local read would return it.
-    pub(crate) fn last_change(&self, key: &str) -> Index {
-        self.replica.store().get(key).index
-    }
 }

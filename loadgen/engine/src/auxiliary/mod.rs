@@ -10,6 +10,7 @@
 mod nodes;
 mod scan;
 mod session;
+mod single;
 mod watch;
 
 #[cfg(test)]
@@ -28,6 +29,7 @@ use tonic::Status;
 use self::nodes::Nodes;
 use self::scan::Scan;
 use self::session::Session;
+use self::single::Single;
 use self::watch::Watch;
 use crate::workload::Workload;
 
@@ -107,6 +109,7 @@ enum Kind {
     Watch(Box<Watch>),
     Scan(Box<Scan>),
     Session(Box<Session>),
+    Single(Box<Single>),
 }
 
 impl AuxiliaryClient {
@@ -136,6 +139,7 @@ impl AuxiliaryClient {
             Kind::Watch(watch) => watch.step(result, now, reports),
             Kind::Scan(scan) => scan.step(result, now, reports),
             Kind::Session(session) => session.step(result, now, reports),
+            Kind::Single(single) => single.step(result),
         }
     }
 
@@ -163,6 +167,21 @@ impl AuxiliaryClient {
     pub fn begin_final_read(&mut self) {
         if let Kind::Session(session) = &mut self.0 {
             session.begin_final_read();
+        }
+    }
+}
+
+impl AuxiliaryClient {
+    /// A client that sends one request to the node with this number, and is then done. A watch waits this long for its first message.
+    pub fn single_call(node: usize, request: Request, patience: Duration) -> AuxiliaryClient {
+        AuxiliaryClient(Kind::Single(Box::new(Single::new(node, request, patience))))
+    }
+
+    /// Takes the result of a [single call](AuxiliaryClient::single_call) that is done.
+    pub fn take_result(&mut self) -> StepResult {
+        match &mut self.0 {
+            Kind::Single(single) => single.result.take(),
+            _ => None,
         }
     }
 }

@@ -1,6 +1,8 @@
-//! Whether a cluster has given its clients, since some time, every service that it gave them before the faults.
+//! Whether a cluster has given its clients, since some time, every service that it gave them before the faults, and that they still ask for.
 
 use record::{Nanos, NodeSample};
+
+use super::demand::Demand;
 
 /// The answers to one kind of operation.
 #[derive(Clone, Copy, Default)]
@@ -24,6 +26,7 @@ impl Service {
 
 /// The services that the cluster and each of its nodes have given so far.
 pub(crate) struct Answers {
+    pub(super) demand: Demand,
     reads: Service,
     /// The reads and the writes at each node.
     nodes: Vec<[Service; 2]>,
@@ -36,11 +39,17 @@ pub(crate) struct Answers {
 impl Answers {
     pub(super) fn new(nodes: usize) -> Answers {
         Answers {
+            demand: Demand::new(nodes),
             reads: Service::default(),
             nodes: vec![Default::default(); nodes],
             applied: vec![None; nodes],
             highest: Vec::new(),
         }
+    }
+
+    /// From now on, a service is not owed once clients have stopped asking for it for a part of this deadline.
+    pub(crate) fn set_deadline(&mut self, deadline: Nanos) {
+        self.demand.set_deadline(deadline);
     }
 
     /// Records that an operation has succeeded, at one of the initial nodes or elsewhere.
@@ -54,6 +63,7 @@ impl Answers {
     }
 
     pub(super) fn sampled(&mut self, node: usize, sample: &NodeSample) {
+        self.demand.now = self.demand.now.max(sample.time);
         self.applied[node] = sample.is_answer().then_some(sample.applied);
         let Some(highest) = self.applied.iter().flatten().copied().max() else {
             return;
@@ -83,12 +93,15 @@ impl Answers {
 
     /// Whether reads worked before the faults, but none that began at or after `since` has succeeded.
     pub(crate) fn owes_reads(&self, since: Nanos) -> bool {
-        self.reads.is_owed(since)
+        self.reads.is_owed(since) && self.demand.is_asked(false, None, since)
     }
 
     /// Whether one of the node's usual services has answered no operation that began at or after `since`.
     pub(crate) fn node_owes(&self, node: usize, since: Nanos) -> bool {
-        self.nodes[node].iter().any(|service| service.is_owed(since))
+        let mut services = self.nodes[node].iter().zip([false, true]);
+        services.any(|(service, is_write)| {
+            service.is_owed(since) && self.demand.is_asked(is_write, Some(node), since)
+        })
     }
 
     /// Whether a node has yet to apply an entry that another had applied at `since`.

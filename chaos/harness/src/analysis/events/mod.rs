@@ -1,6 +1,7 @@
 //! What a cluster does that a fault can wait for. All of it is visible from outside: to clients, to the monitor, or on links.
 
 mod answers;
+mod demand;
 mod leadership;
 mod occurrence;
 mod shards;
@@ -14,7 +15,6 @@ use tokio::sync::Notify;
 pub(crate) use self::answers::Answers;
 use self::leadership::Leadership;
 pub(crate) use self::occurrence::Occurrence;
-use crate::analysis::invocations::Invocations;
 
 /// An occurrence at a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,6 @@ struct State {
     shards: Option<shards::Shards>,
     /// The events of each kind and node, in order of time.
     times: BTreeMap<(Occurrence, usize), Vec<Period>>,
-    open: Invocations,
     /// The latest start of a write that was acknowledged.
     newest_write: Option<Nanos>,
     /// The index before the first entry in the log of the leader, if the store reports it.
@@ -110,7 +109,6 @@ impl ClusterEvents {
             names,
             shards: None,
             times: BTreeMap::new(),
-            open: Invocations::default(),
             newest_write: None,
             leader_log_start: 0,
             now: 0,
@@ -159,13 +157,13 @@ impl ClusterEvents {
     pub(crate) fn follow(&self, event: &Event) {
         let state = &mut *self.lock();
         state.now = state.now.max(event.time);
-        let Some(began) = state.open.follow(event) else {
-            return;
-        };
         let known = state
             .names
             .iter()
             .position(|name| Some(name) == event.node.as_ref());
+        let Some(began) = state.answers.demand.follow(event, known) else {
+            return;
+        };
         if let Some(node) = known
             .map(|node| &mut state.nodes[node])
             .filter(|node| !node.is_down)
@@ -302,6 +300,19 @@ impl ClusterEvents {
     /// Whether a write that began at or after `since` was acknowledged, by each shard.
     pub(crate) fn has_written(&self, since: Nanos) -> bool {
         !self.shard_owes(since) && self.lock().newest_write >= Some(since)
+    }
+
+    /// Whether no such write was acknowledged, although clients still ask for one. The probes of shards always do.
+    pub(crate) fn owes_write(&self, since: Nanos) -> bool {
+        self.shard_owes(since)
+            || (!self.has_written(since) && self.lock().answers.demand.is_asked(true, None, since))
+    }
+
+    /// Whether only clients can show that a node serves, and none asks it any more.
+    pub(crate) fn is_unasked(&self, node: usize, since: Nanos) -> bool {
+        let state = self.lock();
+        let is_asked = |is_write| state.answers.demand.is_asked(is_write, Some(node), since);
+        !(state.leadership.has_roles() || is_asked(false) || is_asked(true))
     }
 
     /// Calls `look`, under the lock, with the record of the services that the nodes have provided.

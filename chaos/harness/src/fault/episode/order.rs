@@ -16,6 +16,8 @@ pub(crate) enum Order {
     Skip(PlannedFault, String, String),
     /// Heal the fault with this number, and add what has ended it to its evidence.
     Heal(usize, Option<Evidence>),
+    /// Make these nodes show their services, before an episode that may restart them.
+    Probe(Vec<usize>),
     /// Set the breakpoint with this ID at these nodes.
     SetBreakpoint(usize, Vec<usize>, FileEvent),
     /// Clear the breakpoint with this ID, and add where it was reached to the evidence of the fault with this number.

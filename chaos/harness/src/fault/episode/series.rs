@@ -29,6 +29,8 @@ pub(crate) struct EpisodePlan {
     pub(crate) failover_time: Duration,
     /// The number of entries in the scenario's list of faults.
     pub(crate) listed: usize,
+    /// Whether the nodes that an episode may restart have to show their services first.
+    pub(crate) probes_before_restarts: bool,
     pub(crate) seed: u64,
 }
 
@@ -39,6 +41,8 @@ pub(crate) struct Series {
     background: Option<Steps>,
     /// The index of the next episode, and how often it has run.
     upcoming: (usize, u32),
+    /// The number of episodes that had run before the last probes.
+    probed_after: usize,
     record: Episodes,
 }
 
@@ -52,6 +56,8 @@ enum Stage {
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
     Choose(Option<Nanos>),
+    /// These nodes are probed, and then the episode is chosen again.
+    Probe(Vec<usize>),
     Episode(Box<Steps>),
     /// Waits until the background is healed.
     Close,
@@ -73,6 +79,7 @@ impl Series {
             stage: Stage::New,
             background: None,
             upcoming: (0, 0),
+            probed_after: 0,
             record: Episodes::default(),
         }
     }
@@ -94,6 +101,11 @@ impl Series {
         if let Stage::Wait(since, _) = &mut self.stage {
             *since = now;
         }
+    }
+
+    /// Begins no further episode.
+    pub(crate) fn end_early(&mut self) {
+        self.stage = self.close();
     }
 
     /// What has happened so far. Each step has the number of its fault.
@@ -132,6 +144,11 @@ impl Series {
                 }
                 Stage::Settle(_) => Stage::Choose(None),
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
+                Stage::Probe(nodes) => {
+                    let order = Order::Probe(std::mem::take(nodes));
+                    self.stage = Stage::Choose(None);
+                    return Some(order);
+                }
                 Stage::Episode(steps) => {
                     let order = steps.next(testbed, faults, wakeup);
                     // The run may end at any time.
@@ -259,7 +276,6 @@ impl Series {
             if ended.is_none() && self.background.as_mut().is_some_and(|steps| steps.renew(testbed)) {
                 return Stage::Choose(None);
             }
-            self.upcoming.1 += 1;
             let before: usize = plan.episodes[..index]
                 .iter()
                 .map(|episode| episode.steps.len())
@@ -267,6 +283,14 @@ impl Series {
             let first_line = (plan.listed + plan.background.len() + before, repetition);
             let seed = plan.seed_of(index, repetition);
             let mut steps = Steps::begin(episode.clone(), first_line, plan.failover_time, seed, testbed);
+            if plan.probes_before_restarts && ended.is_none() && self.probed_after < self.record.runs.len() {
+                self.probed_after = self.record.runs.len();
+                let nodes = steps.may_restart(testbed);
+                if !nodes.is_empty() {
+                    return Stage::Probe(nodes);
+                }
+            }
+            self.upcoming.1 += 1;
             self.record.runs.push(steps.record(index, testbed));
             return Stage::Episode(Box::new(steps));
         }

@@ -46,7 +46,14 @@ fn run_on(mut testbed: Fake, rest: &str, seed: u64) -> Ran {
     let mut runner = FaultRunner::new(seed)
         .with_obligations(scenario.obligations())
         .with_episodes(scenario.episode_plan(seed));
-    run_now(runner.run(&mut testbed, &scenario.expand(), 0, scenario.duration.0, |_| {}));
+    run_now(runner.run(
+        &mut testbed,
+        &mut (),
+        &scenario.expand(),
+        0,
+        scenario.duration.0,
+        |_| {},
+    ));
     let windows = runner.injector.into_windows().into_iter();
     Ran {
         windows: windows.map(|(_, window)| window).collect(),

@@ -11,6 +11,7 @@ mod node_reads;
 mod pacing;
 mod preparation;
 mod probe_writes;
+mod services;
 mod settings;
 mod settle;
 mod shard_probes;
@@ -33,6 +34,7 @@ use tokio::time::Instant;
 pub(super) use self::failover::check_measurable;
 use self::pacing::PROLONGATION_MAX;
 use self::probe_writes::{attempt_timeout, probe_value, wait_until_ready, write_value};
+use self::services::NodeClients;
 use self::settle::FinalReadInput;
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -47,7 +49,8 @@ use crate::doctor::PortWatch;
 use crate::fault::{FaultProgress, FaultRunner, Pacer};
 use crate::locks::LockClients;
 use crate::monitor::Monitor;
-use crate::scenario::{Reads, Scenario};
+use crate::probes::Prober;
+use crate::scenario::{AtEachNode, Reads, Scenario};
 use crate::store::{Guarantees, Settings, has_terms};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::transactions::TransactionClients;
@@ -81,6 +84,7 @@ struct Driver<'a> {
     serving: usize,
     /// The same for the probe key of each shard.
     serving_shards: Vec<usize>,
+    at_each_node: AtEachNode,
     /// The nodes that responded to a probe before the load.
     responding: Vec<String>,
     /// Whether the load was lowered to what the store can serve.
@@ -129,6 +133,7 @@ pub(super) async fn drive(
     for key in keys.shard_probes() {
         serving_shards.push(node_reads::count_answers(&node_clients, key).await);
     }
+    let at_each_node = services::at_each_node(scenario, &service, &node_clients, serving, keys.probe()).await;
     drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
     let guarantees = scenario.guarantees(&settings_in_force);
@@ -164,6 +169,7 @@ pub(super) async fn drive(
         pacer: pacing::pacer(run, start),
         serving,
         serving_shards,
+        at_each_node,
         responding,
     };
     driver.drive(testbed).await
@@ -181,7 +187,8 @@ impl Driver<'_> {
         let locks = LockClients::start(scenario, &self.service, self.clock, seed);
         let mut transactions =
             TransactionClients::start(scenario, &self.service, &self.monitor, self.clock, seed);
-        let (mut record, final_read_input) = self.run_load(testbed).await?;
+        let mut prober = self.prober()?;
+        let (mut record, final_read_input) = self.run_load(testbed, &mut prober).await?;
         record.locks = locks.finish().await;
         transactions.stop().await;
         if !record.interrupted && self.online.halt().is_none() {
@@ -193,6 +200,7 @@ impl Driver<'_> {
                 if record.final_write_acknowledged == Some(true) {
                     transactions.read_back(self.timeout_after_load()).await;
                 }
+                self.probe_services(&mut prober, testbed, &record).await;
                 Ok::<_, Failure>(true)
             };
             let settled = tokio::select! {
@@ -209,6 +217,7 @@ impl Driver<'_> {
             }
         }
         record.transactions = transactions.into_history();
+        record.probes = prober.into_report();
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.
             self.monitor.sample_now().await;
@@ -399,7 +408,11 @@ impl Driver<'_> {
     }
 
     /// Runs the load and injects the faults.
-    async fn run_load(&self, testbed: &mut Processes) -> Result<(RunRecord, FinalReadInput), Failure> {
+    async fn run_load(
+        &self,
+        testbed: &mut Processes,
+        prober: &mut Prober<NodeClients>,
+    ) -> Result<(RunRecord, FinalReadInput), Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
         let mut config = scenario.load_config(seed);
@@ -455,7 +468,7 @@ impl Driver<'_> {
         let inject_faults = async {
             // Faults in progress are left as they are when the cluster is paused.
             tokio::select! {
-                () = faults.run(testbed, &plan, begin, scenario.duration.0, report) => {}
+                () = faults.run(testbed, prober, &plan, begin, scenario.duration.0, report) => {}
                 () = self.online.halted() => {}
                 () = self.ended_early() => {}
                 // Without load, faults show nothing.

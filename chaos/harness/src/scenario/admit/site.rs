@@ -29,7 +29,7 @@ pub(crate) enum Control {
 }
 
 impl Site {
-    pub(super) fn of(place: Option<&Inventory>) -> Site {
+    pub(in crate::scenario) fn of(place: Option<&Inventory>) -> Site {
         let Some(place) = place else {
             return Site::ThisMachine;
         };

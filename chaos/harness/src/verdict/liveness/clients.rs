@@ -5,8 +5,8 @@ use record::{Check, CheckName, Nanos, Observation};
 
 use super::{Facts, conclude};
 use crate::analysis::attempts::{Attempts, NodeServices};
-use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
+use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::scenario::Group;
 
@@ -25,18 +25,16 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         }
     }
     let changes = Writes::of_values(&facts.record.events).acked;
+    let (reads, writes) = (&facts.services.reads, &facts.services.writes_or_refusals);
     let auxiliary = [
         (
             "no watch received a change",
             Attempts::of_watch(&changes, watches, facts.end),
         ),
-        (
-            "no scan was answered",
-            Attempts::without_pause(facts.load(), scans),
-        ),
+        ("no scan was answered", Attempts::beside(&[reads, writes], scans)),
         (
             "no write in a session was answered",
-            Attempts::without_pause(facts.load(), sessions),
+            Attempts::beside(&[&facts.services.sessions], sessions),
         ),
     ];
     let patience = facts.limit + TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
@@ -45,9 +43,15 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         .into_iter()
         .filter(|(_, attempts)| attempts.answered_before(Nanos::MAX).is_some());
     let auxiliary = auxiliary.filter_map(|(what, attempts)| {
-        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience)?;
-        // An outage of the whole store is a finding of `recovers_within`.
-        let is_due = facts.writes.count_acked(outage.from, outage.until - facts.limit) > 0;
+        // These clients repeat their requests by themselves, so no fault can lose one for good.
+        let always = Period {
+            from: 0,
+            until: Nanos::MAX,
+        };
+        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience, &[always])?;
+        // An outage of the whole store is a finding of its reads and writes.
+        let (from, until) = (outage.from, outage.until - facts.limit);
+        let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });
         let what = facts.although(what, outage, Needs::AllNodes);
         is_due.then(|| facts.missed(name, outage, patience, &what))
     });
@@ -137,7 +141,7 @@ fn outage(
     needs: Needs<'_>,
     what: &str,
 ) -> Option<Check> {
-    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit)?;
+    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit, &facts.calm)?;
     Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
 }
 

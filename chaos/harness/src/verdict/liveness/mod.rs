@@ -8,14 +8,17 @@ mod clients;
 pub(super) mod last_error;
 mod nodes;
 mod requests;
+pub(super) mod services;
 pub(super) mod shards;
 mod writes;
 
 #[cfg(test)]
+mod pause_tests;
+#[cfg(test)]
 mod tests;
 
 use record::effects::FaultEffect;
-use record::{Check, CheckName, CheckStatus, Nanos};
+use record::{Check, CheckName, CheckStatus, Nanos, Observation};
 
 use super::{Measured, RunRecord};
 use crate::analysis::attempts::Services;
@@ -34,6 +37,8 @@ struct Facts<'a> {
     availability: &'a Availability,
     writes: &'a Writes,
     services: Services<'a>,
+    /// The periods in which no fault disturbs any node, so that none can lose a request.
+    calm: Vec<Period>,
     /// The deadline for an answer.
     limit: Nanos,
     /// The deadline for what may need a copy of all data.
@@ -90,6 +95,13 @@ impl<'a> Facts<'a> {
     ) -> Option<Facts<'a>> {
         let limit = record.recovery_limit(scenario)?;
         let copy_limit = record.convergence_limit(scenario).unwrap_or_default().max(limit);
+        let session_keys = record
+            .observations
+            .iter()
+            .filter_map(|observation| match observation {
+                Observation::Stamped(answer) => Some(answer.key.as_str()),
+                _ => None,
+            });
         Some(Facts {
             scenario,
             nodes,
@@ -97,7 +109,8 @@ impl<'a> Facts<'a> {
             effects: record.effects(scenario),
             availability: &measured.availability,
             writes: &measured.writes,
-            services: Services::from_events(&record.events),
+            services: Services::from_events(&record.events, &session_keys.collect()),
+            calm: measured.availability.stretches(Needs::AllNodes),
             limit: limit.as_nanos() as Nanos,
             copy_limit: copy_limit.as_nanos() as Nanos,
             end: record.load.ended,

@@ -13,7 +13,7 @@ use crate::scenario::Target;
 use crate::verdict::measure;
 use crate::verdict::tests::empty_record;
 
-const SECOND: Nanos = 1_000_000_000;
+pub(super) const SECOND: Nanos = 1_000_000_000;
 
 /// Parses a fault of a scenario, without its times.
 fn action(fault: &str) -> Fault {
@@ -23,7 +23,7 @@ fn action(fault: &str) -> Fault {
     scenario.faults[0].kind.clone()
 }
 
-fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFault) {
+pub(super) fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFault) {
     let planned = PlannedFault {
         at: Duration::from_nanos(at),
         when: None,
@@ -79,16 +79,22 @@ fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos
             EventKind::Ok,
         ));
     }
+    if writes.started.len() > writes.ended.len() {
+        let tenths = (0..end).step_by(SECOND as usize / 10);
+        let failed =
+            tenths.flat_map(|at| operation(Function::Write, "n1", at, at + SECOND / 10, EventKind::Fail));
+        record.events.extend(failed);
+    }
     let measured = measure(&scenario, &nodes, &mut record);
     let facts = Facts::new(&scenario, &nodes, &record, &measured).expect("it has a deadline");
     writes::check(&Facts { writes, ..facts }).status
 }
 
-fn nodes() -> [String; 3] {
+pub(super) fn nodes() -> [String; 3] {
     ["n1", "n2", "n3"].map(str::to_owned)
 }
 
-fn scenario(more: &str) -> Scenario {
+pub(super) fn scenario(more: &str) -> Scenario {
     let text = format!("name: test\nduration: 30s\nchecks: {{ recovers_within: 2s, converges: 2s }}\n{more}");
     Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -100,7 +106,7 @@ fn record(faults: &[(FaultWindow, PlannedFault)], end: Nanos) -> RunRecord {
     record
 }
 
-fn operation(f: Function, node: &str, from: Nanos, until: Nanos, end: EventKind) -> [Event; 2] {
+pub(super) fn operation(f: Function, node: &str, from: Nanos, until: Nanos, end: EventKind) -> [Event; 2] {
     [(EventKind::Invoke, from), (end, until)].map(|(kind, time)| Event {
         node: Some(node.to_owned()),
         ..Event::bare(0, kind, f, "k".to_owned(), Value::Absent, time)
@@ -108,7 +114,10 @@ fn operation(f: Function, node: &str, from: Nanos, until: Nanos, end: EventKind)
 }
 
 /// A run of 20 s with ten reads, writes and samples per second at each node. `end` gives the outcome at a node in a second.
-fn busy(faults: &[(FaultWindow, PlannedFault)], end: impl Fn(Function, &str, u64) -> EventKind) -> RunRecord {
+pub(super) fn busy(
+    faults: &[(FaultWindow, PlannedFault)],
+    end: impl Fn(Function, &str, u64) -> EventKind,
+) -> RunRecord {
     let mut record = record(faults, 20 * SECOND);
     for tenth in 0..200 {
         let at = tenth * SECOND / 10;
@@ -135,14 +144,14 @@ fn busy(faults: &[(FaultWindow, PlannedFault)], end: impl Fn(Function, &str, u64
 }
 
 /// The names of the checks that find a violation.
-fn violated(scenario: &Scenario, mut record: RunRecord) -> Vec<String> {
+pub(super) fn violated(scenario: &Scenario, mut record: RunRecord) -> Vec<String> {
     let measured = measure(scenario, &nodes(), &mut record);
     let checks = checks(scenario, &nodes(), &record, &measured).into_iter();
     let violated = checks.filter(|check| check.status == CheckStatus::Liveness);
     violated.map(|check| check.name).collect()
 }
 
-fn fails_if(fails: bool) -> EventKind {
+pub(super) fn fails_if(fails: bool) -> EventKind {
     if fails { EventKind::Fail } else { EventKind::Ok }
 }
 
@@ -280,7 +289,7 @@ fn without_pending_writes_the_result_is_inconclusive() {
     );
 }
 
-const NONE: [&str; 0] = [];
+pub(super) const NONE: [&str; 0] = [];
 
 /// Some majority was available all the time, which used to be enough to demand progress.
 #[test]

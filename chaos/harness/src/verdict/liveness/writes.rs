@@ -4,7 +4,7 @@ use record::format::count;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
 use super::Facts;
-use crate::analysis::writes::Writes;
+use crate::analysis::recovery::Leaders;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::verdict::validity::PHASE_WRITES_MIN;
@@ -12,7 +12,7 @@ use crate::verdict::validity::PHASE_WRITES_MIN;
 /// After each fault, as soon as the same majority stays available, a new write is acknowledged within the deadline. While it is
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
 pub(super) fn check(facts: &Facts<'_>) -> Check {
-    let (writes, windows, limit) = (facts.writes, &facts.record.windows, facts.limit);
+    let (windows, limit) = (&facts.record.windows, facts.limit);
     let stretches = facts.availability.stretches(Needs::Majority);
     let mut slowest: Option<(Period, &FaultWindow)> = None;
     let mut unmeasured = Vec::new();
@@ -37,7 +37,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Check {
             (took, what)
         });
     let outage = || {
-        let outage = first_outage(&stretches, writes, limit, facts.end)?;
+        let outage = first_outage(facts, &stretches)?;
         Some((
             outage,
             facts.although("no write was acknowledged", outage, Needs::Majority),
@@ -56,7 +56,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Check {
 enum Recovered {
     /// The fault was not injected, or no majority stayed for long enough afterwards.
     NotRequired,
-    /// The load ended before the deadline, or no write was attempted.
+    /// The load ended before the deadline, or its clients did not keep trying to write.
     Unmeasured,
     After(Period),
 }
@@ -79,29 +79,61 @@ fn recovery(facts: &Facts<'_>, stretches: &[Period], window: &FaultWindow) -> Re
         if stretch.until <= acked.unwrap_or(Nanos::MAX).min(due) {
             continue;
         }
-        return match acked {
-            None if due > end => Recovered::Unmeasured,
-            _ => Recovered::After(Period {
-                from,
-                until: acked.unwrap_or(end).min(stretch.until),
-            }),
-        };
+        let until = acked.unwrap_or(end).min(stretch.until);
+        let took = Period { from, until };
+        if acked.is_some() && took.length() <= facts.limit {
+            return Recovered::After(took);
+        }
+        // The time in which nobody tried to write does not count.
+        match (waits(facts, took).max_by_key(|wait| wait.length()), acked) {
+            (Some(wait), _) if wait.length() > facts.limit => return Recovered::After(wait),
+            (_, None) => return Recovered::Unmeasured,
+            (wait, Some(acked)) if acked == until => {
+                return Recovered::After(wait.unwrap_or(Period { from: until, until }));
+            }
+            _ => {}
+        }
     }
     Recovered::NotRequired
 }
 
-/// The first period of more than `limit` within one of `stretches` in which a client waited for a write, but none was acknowledged.
-fn first_outage(stretches: &[Period], writes: &Writes, limit: Nanos, end: Nanos) -> Option<Period> {
-    let gaps = writes.gaps_longer_than(limit, end).into_iter();
+/// The first period of more than a deadline within one of `stretches` in which clients waited for a write, but none was acknowledged.
+fn first_outage(facts: &Facts<'_>, stretches: &[Period]) -> Option<Period> {
+    let gaps = facts.writes.gaps_longer_than(facts.limit, facts.end).into_iter();
     let silences = gaps.flat_map(|(from, until)| {
         let gap = Period { from, until };
         stretches.iter().map(move |stretch| stretch.within(gap))
     });
-    let mut waits = silences.filter_map(|silence| {
-        let from = writes.first_pending_from(silence.from)?;
-        Some(Period { from, ..silence })
-    });
-    waits.find(|wait| wait.length() > limit)
+    silences
+        .filter(|silence| silence.length() > facts.limit)
+        .flat_map(|silence| waits(facts, silence))
+        .find(|wait| wait.length() > facts.limit)
+}
+
+/// The parts of `period` in which clients kept trying to write.
+fn waits<'a>(facts: &'a Facts<'_>, period: Period) -> impl Iterator<Item = Period> + 'a {
+    let tries = facts
+        .services
+        .writes_or_refusals
+        .tries(period, facts.limit, &facts.calm);
+    tries
+        .into_iter()
+        .filter(|tried| !is_leader_unasked(facts, *tried))
+}
+
+/// Whether one node led throughout `period`, and all writes went to others. Pools that write seldom may all be at followers for long.
+fn is_leader_unasked(facts: &Facts<'_>, period: Period) -> bool {
+    if facts.scenario.workload.groups.is_empty() || period.length() <= facts.limit {
+        return false;
+    }
+    // The write that ends an outage is no part of it.
+    let period = Period {
+        until: period.from + facts.limit,
+        ..period
+    };
+    let leader = Leaders::from_samples(&facts.record.samples).throughout(period);
+    let attempts = leader.and_then(|leader| facts.services.nodes.get(leader));
+    attempts.is_some_and(|attempts| !attempts.writes.has_attempt(period))
 }
 
 /// The first period without any fault in which so few writes succeeded that the run would show nothing, because the others hung. The

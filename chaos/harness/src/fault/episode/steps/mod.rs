@@ -2,6 +2,7 @@
 
 mod breakpoints;
 mod orders;
+mod restarts;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,0 +1,33 @@
+//! A single request to one node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::auxiliary::{AuxiliaryClient, Request, Response, timed_out};
+use loadgen::RunClock;
+use tokio::sync::watch;
+use tonic::Status;
+
+use super::EventSink;
+use super::connected::{Connected, connect};
+
+/// Sends a request over a new connection, once. The response to a watch is its first message.
+pub(crate) async fn single_call(
+    address: &str,
+    request: Request,
+    timeout: Duration,
+    clock: RunClock,
+    sink: Arc<dyn EventSink>,
+) -> Result<Response, Status> {
+    let mut connected = Connected {
+        client: AuxiliaryClient::single_call(0, request, timeout),
+        nodes: vec![connect(address, timeout)],
+        request_timeout: timeout,
+        clock,
+        sink,
+        stopping: watch::channel(false).1,
+        progress: watch::channel(0).0,
+    };
+    connected.run().await;
+    connected.client.take_result().unwrap_or_else(|| Err(timed_out()))
+}

@@ -1,0 +1,140 @@
+//! What the probes of a run have found.
+
+use record::Nanos;
+use record::format::{count, count_all};
+
+use super::{NodeService, ProbePlan};
+use crate::analysis::Period;
+
+/// The results of all rounds.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ProbeReport {
+    services: Vec<NodeService>,
+    left_out: Vec<(NodeService, &'static str)>,
+    /// The nodes that a round has left out, each with the reason.
+    skipped: Vec<(String, &'static str)>,
+    /// The complete rounds before episodes.
+    pub(super) earlier_rounds: usize,
+    /// When the round after the last healing began.
+    pub(crate) last_round_from: Option<Nanos>,
+    /// How many nodes that round has probed; absent unless it is complete.
+    pub(crate) last_round: Option<usize>,
+    pub(crate) miss: Option<Miss>,
+}
+
+/// A service that was not given.
+#[derive(Debug, Clone)]
+pub(crate) struct Miss {
+    pub(crate) service: NodeService,
+    /// Absent if any node could have given it.
+    pub(crate) node: Option<String>,
+    /// From the first attempt to the last.
+    pub(crate) period: Period,
+    pub(crate) limit: Nanos,
+    /// Why the last attempt has failed.
+    pub(crate) why: String,
+    /// Whether that attempt got a wrong answer.
+    pub(crate) is_wrong: bool,
+}
+
+impl NodeService {
+    fn name(self) -> &'static str {
+        match self {
+            NodeService::Write => "writes",
+            NodeService::Watch => "watches",
+            NodeService::Scan => "scans",
+            NodeService::Read => "reads",
+            NodeService::Session => "sessions",
+            NodeService::Snapshot => "snapshots",
+            NodeService::Leading => "leading",
+        }
+    }
+}
+
+impl Miss {
+    /// Who has not done what.
+    pub(crate) fn what(&self) -> String {
+        let Some(node) = &self.node else {
+            return match self.service {
+                NodeService::Session => "no node served a new session".to_owned(),
+                _ => "no node acknowledged a write".to_owned(),
+            };
+        };
+        let what = match self.service {
+            NodeService::Write => "acknowledged no write",
+            NodeService::Watch => "sent no change to a watch",
+            NodeService::Scan => "answered no scan with current data",
+            NodeService::Read => "answered no read with current data",
+            NodeService::Session => "served no new session",
+            NodeService::Snapshot => "took no snapshot",
+            NodeService::Leading => "did not serve as the leader",
+        };
+        format!("{node} {what}")
+    }
+}
+
+impl ProbeReport {
+    pub(super) fn of(plan: &ProbePlan) -> ProbeReport {
+        ProbeReport {
+            services: plan.services.clone(),
+            left_out: plan.left_out.clone(),
+            ..ProbeReport::default()
+        }
+    }
+
+    pub(super) fn skip(&mut self, node: String, why: &'static str) {
+        let skipped = (node, why);
+        if !self.skipped.contains(&skipped) {
+            self.skipped.push(skipped);
+        }
+    }
+
+    /// What the nodes have shown, and what they were not asked for: one statement each.
+    pub(crate) fn statements(&self) -> Vec<String> {
+        let mut statements = Vec::new();
+        if let Some(nodes @ 1..) = self.last_round {
+            let is_whole = self.skipped.is_empty();
+            let leads = is_whole && self.services.contains(&NodeService::Leading);
+            let shown = self.services.iter().filter(|service| match service {
+                NodeService::Session => leads,
+                NodeService::Snapshot | NodeService::Leading => is_whole,
+                _ => true,
+            });
+            let nodes = if is_whole {
+                count_all(nodes, "node")
+            } else {
+                count(nodes, "node")
+            };
+            statements.push(format!("{nodes} showed {}", names(shown)));
+            if !leads && self.services.contains(&NodeService::Session) {
+                statements.push("one node served a new session".to_owned());
+            }
+        }
+        if self.earlier_rounds > 0 {
+            let episodes = count(self.earlier_rounds, "episode");
+            statements.push(format!(
+                "before {episodes}, the nodes to be restarted showed their services too"
+            ));
+        }
+        for same in self.left_out.chunk_by(|one, next| one.1 == next.1) {
+            let services = names(same.iter().map(|(service, _)| service));
+            statements.push(format!("not checked at each node: {services} ({})", same[0].1));
+        }
+        statements
+    }
+
+    /// The nodes that were not probed, one sentence each.
+    pub(crate) fn skipped_nodes(&self) -> impl Iterator<Item = String> {
+        let leading = if self.services.contains(&NodeService::Leading) {
+            ", and no node was made the leader"
+        } else {
+            ""
+        };
+        let skipped = self.skipped.iter();
+        skipped.map(move |(node, why)| format!("the services of {node} were not probed{leading}: {why}"))
+    }
+}
+
+fn names<'a>(services: impl Iterator<Item = &'a NodeService>) -> String {
+    Vec::from_iter(services.map(|service| service.name())).join(", ")
+}
