@@ -2,6 +2,7 @@
 nodes: [1, 2, 3, 4, 5, 7]
 survives_damage: true
 value_size_max: 1048576
+key_size_max: 4096
 settings:
   # With a longer log, a new member may need more than the deadline to catch up through slow links and small appends.
   snapshots:

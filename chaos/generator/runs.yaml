@@ -69,6 +69,14 @@ loads:
       - { mix: { put: 2, cas: 1, get: 3 }, keys: 8, clients: 8, rate: 10/s..30/s, timeout: 4T..10T }
       - *writers
     value_size: 32..1000
+  # Few operations on long keys. A size is lowered to the store's `key_size_max`.
+  - since: 2
+    groups:
+      - { mix: { get: 1 }, keys: fresh, clients: 4, rate: 4/s..10/s, timeout: 2T }
+      - { mix: { put: 1 }, keys: fresh, clients: 8, rate: 4/s..10/s, timeout: 2T }
+      - { at: leader, mix: { put: 3, cas: 2, delete: 1, get: 2 }, keys: 8, clients: 4, rate: 10/s..20/s, timeout: 2T }
+    value_size: 32..200
+    key_size: 4096|200..4000
 
 # Other shapes of the load, for the `load` of an episode. A size is lowered to the store's `value_size_max`.
 shapes:
@@ -99,6 +107,6 @@ backgrounds:
 versions:
   2:
     sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 4, 4, 2, 2, 1, 7, 7]
-    auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|0|1|1|2 }
+    auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|1|1|2, arguments: fixed|varied|varied }
     permuted: 25
     shaped: 25

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use engine::auxiliary::{
     self, AuxiliaryClient, AuxiliaryConfig, Report, Response, Step, StepResult, timed_out,
 };
+use engine::groups::ShapeControl;
 use prost::Message as _;
 use proto::raft::ResponseHeader;
 use proxy::Stream;
@@ -31,6 +32,8 @@ type Respond = Box<dyn FnOnce(Option<ResponseHeader>, ResultValue) -> Result<Res
 pub(super) struct Auxiliary {
     clients: Vec<Client>,
     calls: u32,
+    /// The place in `clients` of the last single call.
+    single: Option<usize>,
     /// Buffer, kept for its memory.
     reports: Vec<Report>,
     pub(super) observations: Vec<Observation>,
@@ -72,17 +75,10 @@ struct Call {
 }
 
 impl Auxiliary {
-    pub(super) fn new(config: &AuxiliaryConfig, names: &[String]) -> Auxiliary {
+    pub(super) fn new(config: &AuxiliaryConfig, names: &[String], shape: &ShapeControl) -> Auxiliary {
         let clients = AuxiliaryClient::all(config, "", names).into_iter();
-        let clients = clients.map(|rules| Client {
-            rules,
-            state: State::Waiting,
-            deadline: 0,
-            timer: Timer::default(),
-            call: None,
-        });
         Auxiliary {
-            clients: clients.collect(),
+            clients: clients.map(|rules| Client::new(rules.shaped_by(shape))).collect(),
             ..Auxiliary::default()
         }
     }
@@ -124,6 +120,16 @@ impl Auxiliary {
 }
 
 impl Client {
+    fn new(rules: AuxiliaryClient) -> Client {
+        Client {
+            rules,
+            state: State::Waiting,
+            deadline: 0,
+            timer: Timer::default(),
+            call: None,
+        }
+    }
+
     fn next_unread(&mut self) -> StepResult {
         let call = self.call.as_mut().filter(|_| self.state != State::Holding)?;
         call.unread = call.unread.checked_sub(1)?;
@@ -305,7 +311,7 @@ impl World {
     pub(super) fn read_keys_of_sessions(&mut self, timeout: Nanos) {
         for number in 0..self.auxiliary.clients.len() {
             let client = &mut self.auxiliary.clients[number];
-            if client.state == State::Done {
+            if client.state == State::Done && client.rules.is_session() {
                 client.rules.begin_final_read();
                 self.take_step(number, None);
             }
@@ -322,6 +328,20 @@ impl World {
         {
             (session.state, session.call) = (State::Abandoned, None);
         }
+    }
+
+    /// Runs a client that makes a single call until it is done.
+    pub(super) fn run_single_call(&mut self, rules: AuxiliaryClient) -> StepResult {
+        let clients = &mut self.auxiliary.clients;
+        // Timers name their client by its place, so the place is kept.
+        let number = *self.auxiliary.single.get_or_insert(clients.len());
+        clients.truncate(number);
+        clients.push(Client::new(rules));
+        self.take_step(number, None);
+        self.run_while(Nanos::MAX, |world| {
+            world.auxiliary.clients[number].state != State::Done
+        });
+        self.auxiliary.clients[number].rules.take_result()
     }
 
     /// Runs until every watch has received everything up to `index`, or `timeout` is over.

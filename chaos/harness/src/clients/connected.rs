@@ -27,19 +27,26 @@ pub(super) struct Connected {
 }
 
 /// The connection to a node.
-pub(super) enum Node {
+pub(crate) enum Node {
     Reference(KeyValueServiceClient<Channel>),
     Other(Box<dyn RangeClient>),
 }
 
-/// Connects lazily. There are no keep-alive pings: the gRPC libraries of other stores close a connection that sends them more than once
-/// in five minutes.
-pub(super) fn connect(address: &str, limit: Duration) -> KeyValueServiceClient<Channel> {
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .expect("a loopback address is a valid endpoint")
-        .connect_timeout(limit)
-        .tcp_nodelay(true);
-    KeyValueServiceClient::new(endpoint.connect_lazy())
+impl Node {
+    /// The store's `own` client, or else one of the reference store's protocol.
+    ///
+    /// That connects lazily, and sends no keep-alive pings: the gRPC libraries of other stores close a connection that sends them more
+    /// than once in five minutes.
+    pub(crate) fn new(own: Option<Box<dyn RangeClient>>, address: &str, limit: Duration) -> Node {
+        if let Some(client) = own {
+            return Node::Other(client);
+        }
+        let endpoint = Endpoint::from_shared(format!("http://{address}"))
+            .expect("a loopback address is a valid endpoint")
+            .connect_timeout(limit)
+            .tcp_nodelay(true);
+        Node::Reference(KeyValueServiceClient::new(endpoint.connect_lazy()))
+    }
 }
 
 impl Connected {

@@ -9,6 +9,7 @@
 
 mod connected;
 pub(crate) mod roaming;
+mod single;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use std::time::Duration;
 
 pub(crate) use engine::auxiliary::session_key;
 use engine::auxiliary::{Arguments, AuxiliaryClient, AuxiliaryConfig};
+use engine::groups::ShapeControl;
 use loadgen::RunClock;
 use record::answers::Answer;
 use reports::record::{Event, Observation};
@@ -24,7 +26,9 @@ use tokio::sync::watch as state;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::connected::{Connected, Node, connect};
+use self::connected::Connected;
+pub(crate) use self::connected::Node;
+pub(crate) use self::single::single_call;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]
@@ -61,6 +65,7 @@ pub(crate) struct Setup<'a> {
     /// The client for the node at an address, if the store has a protocol of its own.
     pub(crate) ranges: &'a dyn Fn(&str) -> Option<Box<dyn RangeClient>>,
     pub(crate) answers: AnswerSink,
+    pub(crate) shape: ShapeControl,
 }
 
 /// The running clients. Dropping this stops them.
@@ -104,6 +109,7 @@ impl Clients {
             config,
             ranges: &|_| None,
             answers: Arc::new(drop::<Answer>),
+            shape: ShapeControl::default(),
         };
         Clients::start_with(&setup, nodes, clock, sink)
     }
@@ -121,16 +127,13 @@ impl Clients {
             progress: Vec::new(),
             _others: JoinSet::new(),
         };
-        let node = |(_, address): &(String, String)| match (setup.ranges)(address) {
-            Some(client) => Node::Other(client),
-            None => Node::Reference(connect(address, setup.config.timeout)),
-        };
+        let node = |(_, address): &(String, String)| Node::new((setup.ranges)(address), address, setup.config.timeout);
         let names: Vec<String> = nodes.iter().map(|(name, _)| name.clone()).collect();
         for client in AuxiliaryClient::all(&setup.config, setup.prefix, &names) {
             let (progress, received) = state::channel(0);
             clients.progress.extend(client.watched_up_to().map(|_| received));
             let mut connected = Connected {
-                client,
+                client: client.shaped_by(&setup.shape),
                 nodes: nodes.iter().map(node).collect(),
                 answers: Arc::clone(&setup.answers),
                 clock,

@@ -31,6 +31,8 @@ pub(super) struct Keys {
     count: Arc<AtomicU64>,
     /// The number of clients that write in sessions, each to a key of its own.
     sessions: u32,
+    /// The `key_size` of the load, or 0.
+    size: usize,
     /// Key of the first and the last write.
     probe: String,
     /// Keys of all shards; empty in a store without any.
@@ -48,6 +50,7 @@ impl Keys {
         let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
         let mut keys = Keys::new(workload.shared_keys(), workload.sessions.value, own_prefix);
+        keys.size = workload.key_size.map_or(0, |size| size.value as usize);
         let cluster = &run.scenario.cluster;
         if cluster.target.has_shards() {
             keys.shard_probes =
@@ -62,7 +65,7 @@ impl Keys {
         self.name(&mut load);
         let numbers = (0..probes).map(|probe| probe * self.count().max(probes) / probes);
         numbers
-            .map(|number| format!("{}{number}-probe", load.key_prefix))
+            .map(|number| format!("{}-probe", self.of_load(&load.key_prefix, number)))
             .collect()
     }
 
@@ -70,6 +73,7 @@ impl Keys {
         Keys {
             count: Arc::new(AtomicU64::new(count.into())),
             sessions,
+            size: 0,
             shard_probes: Vec::new(),
             probe: match &own_prefix {
                 Some(prefix) => format!("{prefix}probe"),
@@ -77,6 +81,12 @@ impl Keys {
             },
             own_prefix,
         }
+    }
+
+    /// The key of the load with this number.
+    fn of_load(&self, prefix: &str, number: u64) -> String {
+        let digits = self.size.saturating_sub(prefix.len());
+        format!("{prefix}{number:0digits$}")
     }
 
     /// The number of keys of the load so far.
@@ -105,6 +115,11 @@ impl Keys {
         &self.probe
     }
 
+    /// Key of the probes of each node's services.
+    pub(super) fn of_services(&self) -> String {
+        crate::probes::probe_key(self.own_prefix())
+    }
+
     pub(super) fn shard_probes(&self) -> &[String] {
         &self.shard_probes
     }
@@ -124,11 +139,11 @@ impl Keys {
                 "the client cannot delete keys; delete those that begin with `{prefix}`"
             ));
         }
-        let load = (0..self.count()).map(|number| format!("{prefix}{number}"));
+        let load = (0..self.count()).map(|number| self.of_load(prefix, number));
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let keys: Arc<[String]> = load
             .chain(sessions)
-            .chain([self.probe.clone()])
+            .chain([self.probe.clone(), self.of_services()])
             .chain(self.shard_probes.clone())
             .collect();
         let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);

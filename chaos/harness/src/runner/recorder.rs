@@ -102,15 +102,20 @@ impl ClientRecorder {
         self.own_names.translate_answer(&mut answer);
         self.recorder.lock().answers.push(answer);
     }
+
+    /// Like [`EventSink::event`], for an event that names its node as the record does.
+    pub(super) fn record(&self, mut event: Event) -> ControlFlow<()> {
+        event.time = self.clock.now();
+        let result = self.recorder.append(&event);
+        self.recorder.lock().keep_error(result)?;
+        self.online.check_event(&event)
+    }
 }
 
 impl EventSink for ClientRecorder {
     fn event(&self, mut event: Event) -> ControlFlow<()> {
-        event.time = self.clock.now();
         self.own_names.translate_event(&mut event);
-        let result = self.recorder.append(&event);
-        self.recorder.lock().keep_error(result)?;
-        self.online.check_event(&event)
+        self.record(event)
     }
 
     fn observe(&self, mut observation: Observation) {

@@ -72,6 +72,7 @@ impl Scenario {
             mix,
             keys: u64::from(workload.shared_keys()),
             value_size: (workload.value_size.value as usize).into(),
+            key_size: workload.key_size.map(|size| size.value as usize),
             ..WorkloadConfig::default()
         };
         if let Err(WorkloadError::ValueTooSmall { needed, .. }) = Workload::new(config.clone(), seed) {

@@ -18,6 +18,8 @@ const BASE_BYTES: f64 = (64 << 20) as f64;
 const OPERATION_BYTES: f64 = 1000.0;
 /// An operation of the load needs so many times as much on processes.
 const PROCESS_FACTOR: f64 = 2.0;
+/// The key of an operation is in both its events, and in what the checks build.
+const COPIES_OF_NAME: f64 = 4.0;
 /// One poll of one node.
 const SAMPLE_BYTES: f64 = 700.0;
 /// One term in the log of a node of the reference store, in each of its samples.
@@ -109,12 +111,17 @@ impl Scenario {
         };
         let sample = SAMPLE_BYTES + self.terms_in_log(engine, seconds, writes) * TERM_BYTES;
         let bytes = BASE_BYTES
-            + (operations + final_reads) * operation
-            + values * f64::from(self.workload.value_size.value)
+            + (operations + final_reads) * (operation + COPIES_OF_NAME * self.key_bytes())
+            + values * (f64::from(self.workload.value_size.value) + self.key_bytes())
             + large_values
             + seconds * (SECOND_BYTES + nodes * sample / SAMPLE_INTERVAL.as_secs_f64())
             + seconds * self.bytes_per_second_beside_load(engine, rate * writing, keys);
         bytes as u64
+    }
+
+    /// What `key_size` adds to each key.
+    fn key_bytes(&self) -> f64 {
+        self.workload.key_size.map_or(0.0, |size| size.value.into())
     }
 
     /// The mean number of terms that a sample lists. The fewer writes there are, the further a log reaches back.
@@ -145,8 +152,8 @@ impl Scenario {
         let steps = workload.transactions.as_ref();
         let steps = steps.map_or(0.0, |all| all.rate.0 * f64::from(1 + all.steps.value) / 2.0);
         (of_sessions + f64::from(of_locks) * LOCK_RATE) * OPERATION_BYTES
-            + f64::from(workload.watches.value) * (write_rate + of_sessions) * CHANGE_BYTES
-            + f64::from(workload.scans.value) * SCAN_RATE * keys.min(SCANNED_KEYS_MAX) * SCANNED_KEY_BYTES
+            + f64::from(workload.watches.value) * (write_rate + of_sessions) * (CHANGE_BYTES + self.key_bytes())
+            + f64::from(workload.scans.value) * SCAN_RATE * keys.min(SCANNED_KEYS_MAX) * (SCANNED_KEY_BYTES + self.key_bytes())
             + steps * STEP_BYTES
     }
 

@@ -118,6 +118,8 @@ pub struct Workload {
     pub(crate) groups: Vec<Group>,
     /// Size of a value in bytes, 16 to 1,000,000. None is shorter than its header, of about 24.
     pub value_size: Spanned<u32>,
+    /// Size of the keys of the load in bytes, from 32 to 4,096: their numbers get leading zeros. By default they are as short as possible.
+    pub(crate) key_size: Option<Spanned<u32>>,
     /// How long a client waits for a response before it records the outcome as unknown.
     pub timeout: Spanned<Span>,
     /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
@@ -129,8 +131,8 @@ pub struct Workload {
     pub scans: Spanned<u32>,
     /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
     pub sessions: Spanned<u32>,
-    /// How the auxiliary clients choose the arguments of their requests.
-    pub(crate) arguments: Arguments,
+    /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
+    pub(crate) arguments: Option<Arguments>,
     /// Clients that compete for locks, in a store that has them; `{}` for the defaults. By default there are none.
     #[serde(
         skip_serializing_if = "Option::is_none",
@@ -144,6 +146,9 @@ pub struct Workload {
     )]
     pub(crate) transactions: Option<Spanned<Transactions>>,
 }
+
+/// The smallest `key_size`, which has room for the prefix of a run in an external cluster and for any number.
+pub(super) const KEY_SIZE_MIN: u32 = 32;
 
 /// How the auxiliary clients choose the arguments of their requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -187,6 +192,9 @@ pub struct Checks {
     pub converges: Within,
     /// After each fault is healed, a write succeeds within this time.
     pub recovers_within: Within,
+    /// What each node has to show when the suite asks it. The default is `all`, or `clients` for a store file without `correct-adapter`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) services: Option<super::Services>,
     /// Limits on response times. By default there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) latency: Option<Spanned<LatencyLimits>>,
@@ -300,7 +308,7 @@ impl Workload {
             sessions: self.sessions.value,
             timeout: self.timeout.0,
             seed,
-            arguments: match self.arguments {
+            arguments: match self.arguments.unwrap_or_default() {
                 Arguments::Fixed => auxiliary::Arguments::Fixed,
                 Arguments::Varied => auxiliary::Arguments::Varied {
                     value_bytes_max: self.value_size.value,
@@ -419,12 +427,13 @@ impl Default for Workload {
             closed: false.into(),
             groups: Vec::new(),
             value_size: 64.into(),
+            key_size: None,
             timeout: Span(Duration::from_secs(1)).into(),
             reads: Reads::default(),
             watches: 1.into(),
             scans: 1.into(),
             sessions: 1.into(),
-            arguments: Arguments::Fixed,
+            arguments: None,
             locks: None,
             transactions: None,
         }
@@ -439,6 +448,7 @@ impl Default for Checks {
             one_leader_per_term: true,
             converges: Within::DEFAULT,
             recovers_within: Within::DEFAULT,
+            services: None,
             latency: None,
             mutual_exclusion: None,
             fencing_tokens: None,

@@ -135,6 +135,9 @@ impl Client {
         let period = nanos(workload.period());
         loop {
             sleep(Duration::from_nanos(period - self.clock.now() % period)).await;
+            if monitor.load_shape().stops_writes() {
+                continue;
+            }
             match workload.at.value {
                 At::EachNode => {}
                 At::Node(number) => self.nodes.move_to(usize::from(number) - 1),

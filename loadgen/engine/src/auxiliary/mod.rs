@@ -14,6 +14,7 @@ mod refusal;
 mod scan;
 mod session;
 mod short_watch;
+mod single;
 mod watch;
 
 #[cfg(test)]
@@ -38,7 +39,9 @@ pub use self::refusal::is_not_executed;
 use self::scan::Scan;
 use self::session::Session;
 use self::short_watch::ShortWatches;
+use self::single::Single;
 use self::watch::Watch;
+use crate::groups::ShapeControl;
 use crate::workload::Workload;
 
 /// With varied arguments, this share of the calls has a shorter time limit, down to a thousandth.
@@ -136,9 +139,10 @@ pub enum Report {
 /// An auxiliary client.
 pub struct AuxiliaryClient {
     kind: Kind,
-    config: AuxiliaryConfig,
-    /// Draws the time limits.
-    rng: ChaCha8Rng,
+    /// The longest time limit of a call.
+    timeout: Duration,
+    /// Draws shorter ones, if the arguments are varied.
+    impatience: Option<ChaCha8Rng>,
 }
 
 enum Kind {
@@ -146,6 +150,7 @@ enum Kind {
     ShortWatches(Box<ShortWatches>),
     Scan(Box<Scan>),
     Session(Box<Session>),
+    Single(Box<Single>),
 }
 
 impl AuxiliaryClient {
@@ -188,10 +193,18 @@ impl AuxiliaryClient {
         }
         let client = |(number, kind): (u64, Kind)| AuxiliaryClient {
             kind,
-            config: *config,
-            rng: ChaCha8Rng::seed_from_u64(seed.rotate_left(48) ^ number),
+            timeout: config.timeout,
+            impatience: (arguments != Arguments::Fixed).then(|| ChaCha8Rng::seed_from_u64(seed.rotate_left(48) ^ number)),
         };
         (0..).zip(all).map(client).collect()
+    }
+
+    /// The client that begins no write while the load has a shape without writes.
+    pub fn shaped_by(mut self, shape: &ShapeControl) -> AuxiliaryClient {
+        if let Kind::Session(session) = &mut self.kind {
+            session.shape = shape.clone();
+        }
+        self
     }
 
     /// Takes the result of the last step, and returns the next one. The caller records `reports` before it takes that step.
@@ -201,16 +214,16 @@ impl AuxiliaryClient {
             Kind::Watch(watch) => watch.step(result, now, reports),
             Kind::Scan(scan) => scan.step(result, now, reports),
             Kind::Session(session) => session.step(result, now, reports),
+            Kind::Single(single) => single.step(result),
         }
     }
 
     /// Draws the time limit for a [`Step::Call`].
     pub fn draw_timeout(&mut self) -> Duration {
-        let timeout = self.config.timeout;
-        if self.config.arguments != Arguments::Fixed && self.rng.random_bool(IMPATIENT_SHARE) {
-            return draw::duration(&mut self.rng, timeout / 1000, timeout);
+        if let Some(rng) = &mut self.impatience && rng.random_bool(IMPATIENT_SHARE) {
+            return draw::duration(rng, self.timeout / 1000, self.timeout);
         }
-        timeout
+        self.timeout
     }
 
     /// Whether this is a session client. Other clients are never [`Step::Done`].
@@ -237,6 +250,24 @@ impl AuxiliaryClient {
     pub fn begin_final_read(&mut self) {
         if let Kind::Session(session) = &mut self.kind {
             session.begin_final_read();
+        }
+    }
+
+    /// A client that sends one request to the node with this number, and is then done. The `timeout` also limits the wait for the first
+    /// message of a watch.
+    pub fn single_call(node: usize, request: Request, timeout: Duration) -> AuxiliaryClient {
+        AuxiliaryClient {
+            kind: Kind::Single(Box::new(Single::new(node, request, timeout))),
+            timeout,
+            impatience: None,
+        }
+    }
+
+    /// Takes the result of a [single call](AuxiliaryClient::single_call) that is done.
+    pub fn take_result(&mut self) -> StepResult {
+        match &mut self.kind {
+            Kind::Single(single) => single.result.take(),
+            _ => None,
         }
     }
 }

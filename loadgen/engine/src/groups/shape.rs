@@ -70,6 +70,11 @@ impl ShapeControl {
         std::mem::replace(&mut *self.lock(), (shape, ShapeCounts::default())).1
     }
 
+    /// Whether nobody is to begin a write. Clients beside the load then pause too, so that the store is idle.
+    pub fn stops_writes(&self) -> bool {
+        self.shape().writes == 0.0
+    }
+
     pub(super) fn shape(&self) -> Shape {
         self.lock().0
     }

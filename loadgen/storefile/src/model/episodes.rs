@@ -32,6 +32,9 @@ pub struct Episodes {
     /// The largest value that the store and its client take, in bytes; also in a swap, which carries two. Some episodes write values up to
     /// this size. The default is 8,000.
     pub value_size_max: u32,
+    /// The longest key that the store and its client take, in bytes. Some runs have keys up to this size, and at most 4,096. By default,
+    /// or below 32, all keys are short.
+    pub key_size_max: u32,
 }
 
 impl Default for Episodes {
@@ -44,6 +47,7 @@ impl Default for Episodes {
             survives_delays: true,
             settle_time: None,
             value_size_max: 8_000,
+            key_size_max: 0,
         }
     }
 }

@@ -76,6 +76,7 @@ episodes:
   nodes: [1, 2, 3, 4, 5, 7]
   # A request may have 1.5 MiB.
   value_size_max: 750000
+  key_size_max: 4096
   settings:
     timeouts:
       - { heartbeat-interval: 30, election-timeout: 300 }

@@ -75,6 +75,7 @@ guarantees_of: redis
 
 episodes:
   value_size_max: 1048576
+  key_size_max: 4096
   # A Sentinel asks the primary for its replicas every ten seconds, and promotes only one that it knows.
   settle_time: 10s
   settings:

@@ -32,6 +32,8 @@ pub(crate) struct EpisodePlan {
     pub(crate) failover_time: Duration,
     /// The number of entries in the scenario's list of faults.
     pub(crate) listed: usize,
+    /// Whether the nodes that an episode may restart have to show their services first.
+    pub(crate) probes_before_restarts: bool,
     pub(crate) seed: u64,
 }
 
@@ -44,6 +46,8 @@ pub(crate) struct Series {
     upcoming: (usize, u32),
     /// The change of the load for the next episode, until its steps begin.
     load: Option<LoadChange>,
+    /// The number of episodes that had run before the last probes.
+    probed_after: usize,
     record: Episodes,
 }
 
@@ -57,6 +61,8 @@ enum Stage {
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
     Choose(Option<Nanos>),
+    /// These nodes are probed, and then the episode is chosen again.
+    Probe(Vec<usize>),
     Episode(Box<Steps>),
     /// The steps are over, and the load keeps its shape until this time.
     Restore(Nanos),
@@ -81,6 +87,7 @@ impl Series {
             background: None,
             upcoming: (0, 0),
             load: None,
+            probed_after: 0,
             record: Episodes::default(),
         }
     }
@@ -102,6 +109,11 @@ impl Series {
         if let Stage::Wait(since, _) = &mut self.stage {
             *since = now;
         }
+    }
+
+    /// Begins no further episode.
+    pub(crate) fn end_early(&mut self) {
+        self.stage = self.close();
     }
 
     /// What has happened so far. Each step has the number of its fault.
@@ -144,6 +156,11 @@ impl Series {
                     Stage::Choose(Some(now))
                 }
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
+                Stage::Probe(nodes) => {
+                    let order = Order::Probe(std::mem::take(nodes));
+                    self.stage = Stage::Choose(None);
+                    return Some(order);
+                }
                 Stage::Episode(steps) => {
                     let order = steps.next(testbed, faults, wakeup);
                     // The run may end at any time.
@@ -274,13 +291,6 @@ impl Series {
             if ended.is_none() && self.background.as_mut().is_some_and(|steps| steps.renew(testbed)) {
                 return Stage::Choose(None);
             }
-            if let Some(load) = episode.load.filter(|_| self.load.is_none()) {
-                testbed.monitor().load_shape().replace(load.shape());
-                self.load = Some(load.record(testbed.now()));
-                let before = load.before.unwrap_or(Time::ZERO.into());
-                return Stage::Settle(testbed.now() + nanos(before.at(plan.failover_time)));
-            }
-            self.upcoming.1 += 1;
             let before: usize = plan.episodes[..index]
                 .iter()
                 .map(|episode| episode.steps.len())
@@ -288,6 +298,22 @@ impl Series {
             let first_line = (plan.listed + plan.background.len() + before, repetition);
             let seed = plan.seed_of(index, repetition);
             let mut steps = Steps::begin(episode.clone(), first_line, plan.failover_time, seed, testbed);
+            if plan.probes_before_restarts && ended.is_none() && self.probed_after < self.record.runs.len() {
+                self.probed_after = self.record.runs.len();
+                let nodes = steps.may_restart(testbed);
+                if !nodes.is_empty() {
+                    return Stage::Probe(nodes);
+                }
+            }
+            if let Some(load) = episode.load.filter(|_| self.load.is_none()) {
+                testbed.monitor().load_shape().replace(load.shape());
+                self.load = Some(load.record(testbed.now()));
+                // The writes of probes would end an idle period.
+                self.probed_after = self.record.runs.len();
+                let before = load.before.unwrap_or(Time::ZERO.into());
+                return Stage::Settle(testbed.now() + nanos(before.at(plan.failover_time)));
+            }
+            self.upcoming.1 += 1;
             self.record.runs.push(EpisodeRun {
                 load: self.load.take(),
                 ..steps.record(index, testbed)

@@ -44,6 +44,10 @@ pub(super) enum Topic {
     Roles,
     /// The shape of the load in one episode.
     Shape,
+    /// Whether nodes show their services before restarts.
+    Services,
+    /// Whether the run has clients of locks.
+    Locks,
 }
 
 impl Topic {

@@ -13,6 +13,7 @@ use storefile::model::Episodes;
 use super::choice::{Read, Topic, Weighted, decide};
 use super::draft::Draft;
 use crate::fault::episode::{Episode, Step};
+use crate::scenario::model::Arguments;
 use crate::scenario::{Group, Spanned};
 
 /// In a build with planted bugs: a directory whose files replace those of the same name.
@@ -94,6 +95,7 @@ pub(super) struct Steps {
 pub(super) struct Load {
     pub(super) groups: Vec<Group>,
     pub(super) value_size: u32,
+    pub(super) key_size: Option<u32>,
 }
 
 /// [`Runs::auxiliary`].
@@ -103,6 +105,8 @@ pub(super) struct Auxiliary {
     pub(super) watches: u32,
     pub(super) scans: u32,
     pub(super) sessions: u32,
+    #[serde(default)]
+    pub(super) arguments: Arguments,
 }
 
 /// An entry of [`Runs::backgrounds`].

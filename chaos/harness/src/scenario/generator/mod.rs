@@ -31,7 +31,7 @@ use self::library::{Background, Library};
 use self::limits::Limits;
 use super::admit::Site;
 use super::locks::Locks;
-use super::{Faults, Problem, Scenario, Share, Spanned, Store, Transactions};
+use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store, Transactions};
 use crate::fault::episode::{Episode, Step};
 use crate::store::Capability;
 
@@ -49,6 +49,10 @@ const ATTEMPTS: usize = 12;
 const REMOVALS: [bool; 5] = [true, true, false, false, false];
 /// One of five restores a node from a backup, if the store has to survive that.
 const RESTORES: [bool; 5] = [true, false, false, false, false];
+/// Two of three have clients of locks. These never pause, so the store is only idle in the others.
+const LOCKS: [bool; 3] = [true, true, false];
+/// One of three probes the services of a node before it is restarted. The others leave a node as it is from one episode to the next.
+const PROBES_BEFORE_RESTARTS: [bool; 3] = [true, false, false];
 
 /// The generator of episodes, in one of its versions.
 #[derive(Debug, Clone, PartialEq)]
@@ -180,10 +184,18 @@ impl Generator {
         if self.version() == 1 && scenario.cluster.target.value != Store::Raft {
             scenario.workload.drop_default_clients();
         }
-        scenario.draw_load(&library.runs, seed);
+        scenario.draw_load(&library.runs, store, seed);
+        if self.version() > 1
+            && scenario.checks.services.is_none()
+            && scenario.services() == Services::All
+            && Topic::Services.deal(&PROBES_BEFORE_RESTARTS, 1, seed, 0)[0]
+        {
+            scenario.checks.services = Some(Services::BeforeRestarts);
+        }
         if self.version() > 1
             && scenario.workload.locks.is_none()
             && self.offers(Capability::Locks, &scenario.cluster.target)
+            && Topic::Locks.deal(&LOCKS, 1, seed, 0)[0]
         {
             scenario.workload.locks = Locks::default_for(&scenario.cluster.target);
         }

@@ -4,6 +4,7 @@ use storefile::model::Episodes;
 
 use super::choice::{Read, Topic, Weighted, decide};
 use super::library::{Auxiliary, Load, Runs};
+use crate::scenario::model::{Arguments, KEY_SIZE_MIN};
 use crate::scenario::{Cluster, Problem, Scenario, Setting, Spanned, Workload, lint};
 use crate::store::Settings;
 
@@ -87,15 +88,17 @@ impl Scenario {
     }
 
     /// Fills in the parts of the workload that the user has left open.
-    pub(super) fn draw_load(&mut self, runs: &Runs, seed: u64) {
+    pub(super) fn draw_load(&mut self, runs: &Runs, store: &Episodes, seed: u64) {
         let (rng, default) = (&mut Topic::Load.rng(seed, 0), Workload::default());
         let workload = &mut self.workload;
         if let Ok(Auxiliary {
             watches,
             scans,
             sessions,
+            arguments,
         }) = decide(&runs.auxiliary, rng).read()
         {
+            workload.arguments = workload.arguments.or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
             // The counts are 0 already for clients that are not offered.
             for (count, default, drawn) in [
                 (&mut workload.watches, &default.watches, watches),
@@ -120,7 +123,7 @@ impl Scenario {
             return;
         }
         for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, seed, 0) {
-            let Ok(Load { groups, value_size }) = load.decide(rng).read() else {
+            let Ok(Load { groups, value_size, key_size }) = load.decide(rng).read() else {
                 continue;
             };
             let mut loaded = self.clone();
@@ -128,6 +131,9 @@ impl Scenario {
             if is_open(&loaded.workload.value_size, &default.value_size) {
                 loaded.workload.value_size = value_size.into();
             }
+            let key_size = key_size.map(|size| size.min(store.key_size_max));
+            let key_size = key_size.filter(|size| *size >= KEY_SIZE_MIN).map(Spanned::from);
+            loaded.workload.key_size = loaded.workload.key_size.or(key_size);
             // A very long run may write too many keys.
             if lint::accepts(&loaded) {
                 *self = loaded;

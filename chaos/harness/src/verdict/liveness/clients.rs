@@ -3,10 +3,10 @@
 use record::format::count_all;
 use record::{Check, CheckName, Nanos, Observation};
 
-use super::{Factor, Facts, READS, WRITES, conclude};
+use super::{Facts, conclude};
 use crate::analysis::attempts::{Attempts, NodeServices};
-use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
+use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::scenario::Group;
 
@@ -25,18 +25,16 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         }
     }
     let changes = Writes::of_values(&facts.record.events).acked;
+    let (reads, writes) = (&facts.services.reads, &facts.services.writes_or_refusals);
     let auxiliary = [
         (
             "no watch received a change",
             Attempts::of_watch(&changes, watches, facts.end),
         ),
-        (
-            "no scan was answered",
-            Attempts::without_pause(facts.load(), scans),
-        ),
+        ("no scan was answered", Attempts::beside(&[reads, writes], scans)),
         (
             "no write in a session was answered",
-            Attempts::without_pause(facts.load(), sessions),
+            Attempts::beside(&[&facts.services.sessions], sessions),
         ),
     ];
     let patience = facts.limit + TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
@@ -45,16 +43,22 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         .into_iter()
         .filter(|(_, attempts)| attempts.answered_before(Nanos::MAX).is_some());
     let auxiliary = auxiliary.filter_map(|(what, attempts)| {
-        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience)?;
-        // An outage of the whole store is a finding of `recovers_within`.
-        let is_due = facts.writes.count_acked(outage.from, outage.until - facts.limit) > 0;
+        // These clients repeat their requests by themselves, so no fault can lose one for good.
+        let always = Period {
+            from: 0,
+            until: Nanos::MAX,
+        };
+        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience, &[always])?;
+        // An outage of the whole store is a finding of its reads and writes.
+        let (from, until) = (outage.from, outage.until - facts.limit);
+        let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });
         let what = facts.although(what, outage, Needs::AllNodes);
         is_due.then(|| facts.missed(name, outage, patience, &what))
     });
     let reads = outage(
         facts,
         name,
-        (&facts.services.reads, READS),
+        &facts.services.reads,
         Needs::Majority,
         "no read was answered",
     );
@@ -75,12 +79,11 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
 /// instead of leaving them unanswered. Absent if clients did not use every node.
 pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
     type Service = fn(&NodeServices) -> &Attempts;
-    let services: [(Service, Factor, &str); 3] = [
-        (|node| &node.reads, READS, "answered no read"),
-        (|node| &node.writes, WRITES, "acknowledged no write"),
+    let services: [(Service, &str); 3] = [
+        (|node| &node.reads, "answered no read"),
+        (|node| &node.writes, "acknowledged no write"),
         (
             |node| &node.writes_or_refusals,
-            WRITES,
             "neither acknowledged nor refused a write",
         ),
     ];
@@ -91,7 +94,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         .map(|node| facts.services.nodes.get_key_value(node.as_str()));
     let nodes: Vec<_> = nodes.collect::<Option<_>>()?;
     let calm_until = facts.first_disturbance();
-    let is_everywhere = |(service, ..): &(Service, Factor, &str)| {
+    let is_everywhere = |(service, _): &(Service, &str)| {
         // The nodes must have served at the same time, and not as successive leaders.
         let answered = nodes
             .iter()
@@ -110,16 +113,10 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         .skip(optional)
         .filter(is_everywhere)
         .collect();
-    let missed = services.iter().flat_map(|(service, factor, what)| {
+    let missed = services.iter().flat_map(|(service, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
             let what = format!("{node} {what}");
-            outage(
-                facts,
-                name,
-                (service(attempts), *factor),
-                Needs::Node(node),
-                &what,
-            )
+            outage(facts, name, service(attempts), Needs::Node(node), &what)
         })
     });
     let passed = format!(
@@ -140,11 +137,11 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
 fn outage(
     facts: &Facts<'_>,
     name: CheckName,
-    (attempts, factor): (&Attempts, Factor),
+    attempts: &Attempts,
     needs: Needs<'_>,
     what: &str,
 ) -> Option<Check> {
-    let outage = attempts.first_outage(&facts.while_asked(factor, facts.during_load(needs)), facts.limit)?;
+    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit, &facts.calm)?;
     Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
 }
 

@@ -8,15 +8,17 @@ mod clients;
 pub(super) mod last_error;
 mod nodes;
 mod requests;
+pub(super) mod services;
 pub(super) mod shards;
 mod writes;
 
 #[cfg(test)]
+mod pause_tests;
+#[cfg(test)]
 mod tests;
 
-use engine::groups::Shape;
 use record::effects::FaultEffect;
-use record::{Check, CheckName, CheckStatus, Nanos};
+use record::{Check, CheckName, CheckStatus, Nanos, Observation};
 
 use super::{Measured, RunRecord};
 use crate::analysis::attempts::Services;
@@ -25,11 +27,6 @@ use crate::analysis::{Period, seconds};
 use crate::fault::{Availability, Needs};
 use crate::scenario::Scenario;
 use crate::testbed::{Stall, stalled};
-
-/// The factor by which a shape of the load changes the rate of one kind of operation.
-type Factor = fn(&Shape) -> f64;
-const READS: Factor = |shape| shape.reads;
-const WRITES: Factor = |shape| shape.writes;
 
 /// What the checks are based on.
 struct Facts<'a> {
@@ -40,6 +37,8 @@ struct Facts<'a> {
     availability: &'a Availability,
     writes: &'a Writes,
     services: Services<'a>,
+    /// The periods in which no fault disturbs any node, so that none can lose a request.
+    calm: Vec<Period>,
     /// The deadline for an answer.
     limit: Nanos,
     /// The deadline for what may need a copy of all data.
@@ -96,6 +95,13 @@ impl<'a> Facts<'a> {
     ) -> Option<Facts<'a>> {
         let limit = record.recovery_limit(scenario)?;
         let copy_limit = record.convergence_limit(scenario).unwrap_or_default().max(limit);
+        let session_keys = record
+            .observations
+            .iter()
+            .filter_map(|observation| match observation {
+                Observation::Stamped(answer) => Some(answer.key.as_str()),
+                _ => None,
+            });
         Some(Facts {
             scenario,
             nodes,
@@ -103,7 +109,8 @@ impl<'a> Facts<'a> {
             effects: record.effects(scenario),
             availability: &measured.availability,
             writes: &measured.writes,
-            services: Services::from_events(&record.events),
+            services: Services::from_events(&record.events, &session_keys.collect()),
+            calm: measured.availability.stretches(Needs::AllNodes),
             limit: limit.as_nanos() as Nanos,
             copy_limit: copy_limit.as_nanos() as Nanos,
             end: record.load.ended,
@@ -133,23 +140,6 @@ impl<'a> Facts<'a> {
         let sound = self.record.errors.damage.sound_periods(node).into_iter();
         let due = sound.flat_map(|period| stretches.iter().map(move |stretch| stretch.within(period)));
         due.filter(|due| due.length() > 0).collect()
-    }
-
-    /// The stretches without the periods in which an episode has lowered this rate. The few operations of such a period may all have
-    /// gone to a node that was failing.
-    fn while_asked(&self, factor: Factor, mut stretches: Vec<Period>) -> Vec<Period> {
-        for change in self
-            .record
-            .load_changes(self.scenario, |shape| factor(shape) < 1.0)
-        {
-            let sides =
-                [(0, change.from), (change.until, Nanos::MAX)].map(|(from, until)| Period { from, until });
-            let parts = stretches
-                .iter()
-                .flat_map(|stretch| sides.map(|side| stretch.within(side)));
-            stretches = parts.filter(|part| part.length() > 0).collect();
-        }
-        stretches
     }
 
     /// The sentence for something that went on for `period` although its needs were met.

@@ -23,6 +23,7 @@ use self::write::{Stamped, Write, padded};
 use super::nodes::Nodes;
 use super::refusal::{self, has_reason, is_not_executed};
 use super::{Arguments, Report, Request, Response, Step, StepResult, draw, session_key};
+use crate::groups::ShapeControl;
 
 /// Pause between two operations.
 const OPERATION_INTERVAL: Duration = Duration::from_millis(40);
@@ -47,6 +48,7 @@ pub(super) struct Session {
     nodes: Nodes,
     rng: ChaCha8Rng,
     arguments: Arguments,
+    pub(super) shape: ShapeControl,
     phase: Phase,
     state: State,
     /// The session id from the store; `None` before a session is open.
@@ -117,6 +119,7 @@ impl Session {
                 .then(|| rng.random_range(1..=VALUES_BEFORE_EMPTY_MAX)),
             rng,
             arguments,
+            shape: ShapeControl::default(),
             phase: Phase::Writing,
             state: State::Idle,
             id: None,
@@ -221,6 +224,9 @@ impl Session {
             return Step::Done;
         }
         if self.phase == Phase::Writing {
+            if self.shape.stops_writes() {
+                return Step::Sleep(OPERATION_INTERVAL);
+            }
             let Some(session_id) = self.id else {
                 self.state = State::Opening;
                 return self.nodes.call(Request::OpenSession(OpenSessionRequest {}));
