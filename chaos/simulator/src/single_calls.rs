@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine::auxiliary::{AuxiliaryClient, Request, Response, timed_out};
-use record::{Event, Nanos};
+use record::Event;
 use tonic::Status;
 
 use super::simulation::Simulation;

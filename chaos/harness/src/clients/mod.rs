@@ -127,7 +127,9 @@ impl Clients {
             progress: Vec::new(),
             _others: JoinSet::new(),
         };
-        let node = |(_, address): &(String, String)| Node::new((setup.ranges)(address), address, setup.config.timeout);
+        let node = |(_, address): &(String, String)| {
+            Node::new((setup.ranges)(address), address, setup.config.timeout)
+        };
         let names: Vec<String> = nodes.iter().map(|(name, _)| name.clone()).collect();
         for client in AuxiliaryClient::all(&setup.config, setup.prefix, &names) {
             let (progress, received) = state::channel(0);

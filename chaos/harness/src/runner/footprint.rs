@@ -39,7 +39,7 @@ impl WriteVolume {
         let writing = with_value + per_second(|mix| mix.delete);
         let share_with_value = if writing > 0.0 { with_value / writing } else { 0.0 };
         let (seconds, large_bytes) = (
-            scenario.duration.0.as_secs_f64() + scenario.burst_seconds(),
+            scenario.duration.0.as_secs_f64() + scenario.burst_seconds(|shape| shape.writes),
             scenario.large_bytes(),
         );
         let writes = (writing * seconds).round() as u64;

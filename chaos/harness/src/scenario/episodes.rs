@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use engine::groups::Shape;
+
 use super::{Scenario, Spanned};
 use crate::fault::episode::{EpisodePlan, Load, Step};
 use crate::fault::{NodeEffects, Obligations, Tolerance};
@@ -94,12 +96,13 @@ impl Scenario {
         self.episodes.iter().filter_map(|episode| episode.load.as_deref())
     }
 
-    /// The time in which the usual load starts as many operations as the bursts of all episodes add, at most.
-    pub(crate) fn burst_seconds(&self) -> f64 {
+    /// The time in which the usual load starts as many operations as the bursts of all episodes add, at most. `factor` is that of the
+    /// operations which are meant.
+    pub(crate) fn burst_seconds(&self, factor: fn(&Shape) -> f64) -> f64 {
         let bursts = self.episodes.iter().filter_map(|episode| {
             let shape = episode.load?.shape();
             let length = episode.longest(self.failover_time_or_nominal()) * episode.repetitions();
-            Some((shape.writes.max(shape.reads) - 1.0).max(0.0) * length.as_secs_f64())
+            Some((factor(&shape) - 1.0).max(0.0) * length.as_secs_f64())
         });
         bursts.sum()
     }

@@ -93,8 +93,9 @@ impl Scenario {
         };
         let (seconds, nodes) = (length.as_secs_f64(), f64::from(self.cluster.nodes.value));
         let (writing, fresh) = self.shares_of_writes();
-        let operations = rate * (seconds + self.burst_seconds());
-        let (writes, fresh_keys) = (operations * writing, operations * fresh);
+        let operations = rate * (seconds + self.burst_seconds(|shape| shape.writes.max(shape.reads)));
+        let with_more_writes = rate * (seconds + self.burst_seconds(|shape| shape.writes));
+        let (writes, fresh_keys) = (with_more_writes * writing, with_more_writes * fresh);
         let keys = fresh_keys + writes.min(self.workload.keys.value.max(self.workload.shared_keys()).into());
         // Each key is read once more at the end; after groups, also at each node.
         let has_groups = !self.workload.groups.is_empty() || matches!(self.faults, Faults::Episodes(_));
@@ -152,8 +153,13 @@ impl Scenario {
         let steps = workload.transactions.as_ref();
         let steps = steps.map_or(0.0, |all| all.rate.0 * f64::from(1 + all.steps.value) / 2.0);
         (of_sessions + f64::from(of_locks) * LOCK_RATE) * OPERATION_BYTES
-            + f64::from(workload.watches.value) * (write_rate + of_sessions) * (CHANGE_BYTES + self.key_bytes())
-            + f64::from(workload.scans.value) * SCAN_RATE * keys.min(SCANNED_KEYS_MAX) * (SCANNED_KEY_BYTES + self.key_bytes())
+            + f64::from(workload.watches.value)
+                * (write_rate + of_sessions)
+                * (CHANGE_BYTES + self.key_bytes())
+            + f64::from(workload.scans.value)
+                * SCAN_RATE
+                * keys.min(SCANNED_KEYS_MAX)
+                * (SCANNED_KEY_BYTES + self.key_bytes())
             + steps * STEP_BYTES
     }
 

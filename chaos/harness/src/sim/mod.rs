@@ -33,7 +33,9 @@ mod tests;
 
 use std::time::Duration;
 
-use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+use record::{
+    Check, CheckName, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict,
+};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;

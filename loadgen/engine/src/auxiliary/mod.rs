@@ -194,7 +194,8 @@ impl AuxiliaryClient {
         let client = |(number, kind): (u64, Kind)| AuxiliaryClient {
             kind,
             timeout: config.timeout,
-            impatience: (arguments != Arguments::Fixed).then(|| ChaCha8Rng::seed_from_u64(seed.rotate_left(48) ^ number)),
+            impatience: (arguments != Arguments::Fixed)
+                .then(|| ChaCha8Rng::seed_from_u64(seed.rotate_left(48) ^ number)),
         };
         (0..).zip(all).map(client).collect()
     }
@@ -220,7 +221,9 @@ impl AuxiliaryClient {
 
     /// Draws the time limit for a [`Step::Call`].
     pub fn draw_timeout(&mut self) -> Duration {
-        if let Some(rng) = &mut self.impatience && rng.random_bool(IMPATIENT_SHARE) {
+        if let Some(rng) = &mut self.impatience
+            && rng.random_bool(IMPATIENT_SHARE)
+        {
             return draw::duration(rng, self.timeout / 1000, self.timeout);
         }
         self.timeout

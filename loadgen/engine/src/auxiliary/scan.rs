@@ -115,9 +115,10 @@ impl Scan {
         let is_stale = request.consistency() == Consistency::Stale;
         let (page, answer) = to_answers(request, answer, self.nodes.name(), self.begun, now);
         reports.push(Report::Answer(Answer::Page(page)));
-        reports.push(match is_stale {
-            true => Report::Answer(Answer::StaleScan(answer)),
-            false => Report::Observation(Observation::Scan(answer)),
+        reports.push(if is_stale {
+            Report::Answer(Answer::StaleScan(answer))
+        } else {
+            Report::Observation(Observation::Scan(answer))
         });
     }
 }

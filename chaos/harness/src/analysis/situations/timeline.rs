@@ -69,8 +69,7 @@ impl<'a> RunTimeline<'a> {
         effects: &'static [Effect],
     ) -> impl Iterator<Item = &'a NodeFault<'a>> {
         self.faults(effects).filter(|fault| {
-            let before = self.leaderships.partition_point(|one| one.from <= fault.from);
-            let last = self.leaderships[..before].last();
+            let last = self.last_leadership(fault.from);
             // Several faults of one step begin one after the other, and the first one has ended the leadership.
             let is_current =
                 |one: &Leadership<'_>| one.until >= fault.from || self.is_out(one.node, one.until);
@@ -80,8 +79,12 @@ impl<'a> RunTimeline<'a> {
 
     /// The node that was the last to become leader by then, even if it has been cut off or ended since.
     pub(super) fn last_leader(&self, at: Nanos) -> Option<&'a str> {
+        self.last_leadership(at).map(|one| one.node)
+    }
+
+    fn last_leadership(&self, at: Nanos) -> Option<&Leadership<'a>> {
         let before = self.leaderships.partition_point(|one| one.from <= at);
-        self.leaderships[..before].last().map(|one| one.node)
+        self.leaderships[..before].last()
     }
 
     /// The outages that ended, and during which the others acknowledged a write.

@@ -23,7 +23,7 @@ use crate::verdict::RunRecord;
 pub(super) struct NodeClients {
     nodes: Vec<(String, Client)>,
     /// What makes the store's own clients for watches and scans, if it has such.
-    ranges: (Target, RangeOptions),
+    ranges: (Arc<dyn Target>, RangeOptions),
     /// The timeout of the workload, which suits a slow store too.
     timeout_min: Duration,
     sink: Arc<ClientRecorder>,
@@ -72,7 +72,7 @@ impl Driver<'_> {
         });
         let clients = NodeClients {
             nodes: nodes.collect::<Result<_, Failure>>()?,
-            ranges: (service.target.clone(), self.range_options()),
+            ranges: (Arc::clone(&service.target), self.range_options()),
             timeout_min: attempt_timeout(scenario),
             sink: Arc::new(self.sink()),
         };

@@ -98,7 +98,9 @@ impl Scenario {
             arguments,
         }) = decide(&runs.auxiliary, rng).read()
         {
-            workload.arguments = workload.arguments.or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
+            workload.arguments = workload
+                .arguments
+                .or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
             // The counts are 0 already for clients that are not offered.
             for (count, default, drawn) in [
                 (&mut workload.watches, &default.watches, watches),
@@ -123,7 +125,12 @@ impl Scenario {
             return;
         }
         for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, seed, 0) {
-            let Ok(Load { groups, value_size, key_size }) = load.decide(rng).read() else {
+            let Ok(Load {
+                groups,
+                value_size,
+                key_size,
+            }) = load.decide(rng).read()
+            else {
                 continue;
             };
             let mut loaded = self.clone();

@@ -112,7 +112,8 @@ fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) 
         );
     }
     let share = (f64::from(group.mix.put) + f64::from(group.mix.cas)) / group.mix.total().max(1) as f64;
-    let keys = group.rate.0 * share * f64::from(group.pools(nodes)) * scenario.duration.0.as_secs_f64();
+    let seconds = scenario.duration.0.as_secs_f64() + scenario.burst_seconds(|shape| shape.writes);
+    let keys = group.rate.0 * share * f64::from(group.pools(nodes)) * seconds;
     if keys > f64::from(KEYS_MAX) {
         let message = format!("up to {keys:.0} fresh keys, which all have to be read after the load");
         error(

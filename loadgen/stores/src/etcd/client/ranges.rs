@@ -193,10 +193,10 @@ fn check_not_canceled(response: &WatchResponse) -> Result<(), Status> {
             .insert(metadata::FIRST_INDEX, response.compact_revision.into());
         return Err(error);
     }
-    match response.canceled {
-        true => Err(Status::new(Code::Aborted, response.cancel_reason.clone())),
-        false => Ok(()),
+    if response.canceled {
+        return Err(Status::new(Code::Aborted, response.cancel_reason.clone()));
     }
+    Ok(())
 }
 
 /// The revision in the header is that of the member. Only without events does it say how far the watch has come.
