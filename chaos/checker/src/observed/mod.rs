@@ -40,6 +40,8 @@ pub struct Basis<'a> {
     pub indexes: Indexes,
     /// Whether the reads of the history show the state at some moment between their invocation and their response.
     pub reads_are_fresh: bool,
+    /// The same for the scans that do not ask for a node's local state.
+    pub scans_are_fresh: bool,
     /// As in [`check_observations`].
     pub settled_at: Option<Nanos>,
     /// Later answers are not judged.
@@ -70,6 +72,7 @@ pub fn check_observations(
     let basis = Basis {
         indexes: Indexes::OfChanges,
         reads_are_fresh: false,
+        scans_are_fresh: true,
         settled_at,
         until: None,
         samples: &[],
@@ -85,7 +88,10 @@ pub fn check_answers(
     answers: &[Answer],
     basis: &Basis<'_>,
 ) -> Vec<Check> {
-    let sources = Sources::of(observations, answers, basis.until.unwrap_or(Nanos::MAX));
+    let mut sources = Sources::of(observations, answers, basis.until.unwrap_or(Nanos::MAX));
+    if !basis.scans_are_fresh {
+        sources.scans.iter_mut().for_each(|scan| scan.not_before = 0);
+    }
     let has_clients = !observations.is_empty()
         || answers
             .iter()
@@ -143,6 +149,14 @@ fn check_clients(history: &History, sources: &Sources<'_>, basis: &Basis<'_>) ->
         .exactly_once
         .or_else(|| untrue_error(CheckName::ExactlyOnce));
     checks.extend(exactly_once(timeline, sources, basis.indexes, violation));
+    for check in checks
+        .iter_mut()
+        .filter(|check| check.status == CheckStatus::Pass)
+    {
+        check
+            .detail
+            .extend(refusals::unjudged(&sources.refusals, &check.name));
+    }
     checks
 }
 

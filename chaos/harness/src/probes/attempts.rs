@@ -7,6 +7,7 @@ use proto::raft::{Consistency, OpenSessionRequest, PutRequest, ScanRequest, Stam
 use record::OutcomeKind;
 use record::requests::Act;
 use stores::outcome::Answer;
+use tonic::Status;
 
 use super::{NodeService, ProbeClients, Prober, Reply};
 use crate::testbed::Testbed;
@@ -36,6 +37,10 @@ impl Failed {
         }
     }
 
+    fn wrong(why: String) -> Failed {
+        Failed { why, is_wrong: true }
+    }
+
     /// Names the part of an attempt that has failed.
     fn at(part: &'static str) -> impl Fn(Failed) -> Failed {
         move |failed| Failed {
@@ -58,7 +63,8 @@ impl<C> Prober<C> {
     {
         use NodeService::{Leading, Read, Scan, Session, Snapshot, Watch, Write};
         // The node may have compacted the last change away, and a weak store may have lost it.
-        let may_be_gone = service == Watch || (matches!(service, Scan | Read) && !self.plan.is_recorded);
+        let is_weak = self.plan.may_lose_writes || !self.plan.is_recorded;
+        let may_be_gone = service == Watch || (matches!(service, Scan | Read) && is_weak);
         if node.is_none() || (is_repeated && may_be_gone) {
             let written = self.write_anywhere(testbed).await;
             if node.is_none() {
@@ -132,6 +138,11 @@ impl<C> Prober<C> {
             Response::OpenSession(opened) => opened.session_id,
             other => return Err(Failed::because(format!("{other:?} opens no session"))),
         };
+        if !self.sessions.insert(session_id) && !self.plan.may_lose_writes {
+            return Err(Failed::wrong(format!(
+                "a new session got the id {session_id} of an earlier one"
+            )));
+        }
         let stamp = Stamp {
             session_id,
             sequence: 1,
@@ -227,7 +238,7 @@ impl<C> Prober<C> {
                 "a watch from the write of {} = {written} on began with {:.40} = {sent}",
                 self.key, first.key
             ),
-            is_wrong: true,
+            is_wrong: !self.plan.may_lose_writes,
         })
     }
 
@@ -262,8 +273,16 @@ impl<C> Prober<C> {
             self.clients.record(testbed, template.invocation());
         }
         let timeout = self.timeout();
+        let mut wrong = None;
         let Reply { outcome, term } = match request {
-            Some(request) => Reply::of(call, self.clients.request(testbed, node, request, timeout).await),
+            Some(request) => {
+                let response = self.clients.request(testbed, node, request, timeout).await;
+                wrong = self.wrong_keys(&response);
+                Reply::of(
+                    call,
+                    wrong.as_ref().map_or(response, |why| Err(Status::unknown(why))),
+                )
+            }
             None => self.clients.execute(testbed, node, call, timeout).await,
         };
         if let Some(template) = &template {
@@ -272,6 +291,9 @@ impl<C> Prober<C> {
             self.clients.record(testbed, event);
         }
         self.process += u64::from(matches!(outcome, Outcome::Unknown(_)));
+        if let Some(why) = wrong {
+            return Err(Failed::wrong(why));
+        }
         match outcome {
             Outcome::Ok(answer) => Ok(answer),
             Outcome::Failed(failure) | Outcome::Unknown(failure) => {
@@ -281,6 +303,19 @@ impl<C> Prober<C> {
                 }))
             }
         }
+    }
+
+    /// What is wrong with the keys of a response to a scan, which the history does not show.
+    fn wrong_keys(&self, response: &Result<Response, Status>) -> Option<String> {
+        let Ok(Response::Scan(scan)) = response else {
+            return None;
+        };
+        let mut entries = scan.entries.iter().enumerate();
+        let (_, entry) = entries.find(|(place, entry)| *place > 0 || entry.key != *self.key)?;
+        Some(format!(
+            "a scan of the single key {} also returned {:.40}",
+            self.key, entry.key
+        ))
     }
 
     /// A value in a message.

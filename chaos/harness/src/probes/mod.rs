@@ -14,6 +14,7 @@ mod attempts;
 mod clients;
 mod report;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,6 +63,8 @@ pub(crate) struct ProbePlan {
     pub(crate) must_catch_up: bool,
     /// Whether the operations are part of the history. Reads that may be stale cannot be: they would count as final reads.
     pub(crate) is_recorded: bool,
+    /// Whether the store's manual allows it to lose the write of a probe.
+    pub(crate) may_lose_writes: bool,
 }
 
 /// The probes between episodes.
@@ -85,6 +88,8 @@ pub(crate) struct Prober<C> {
     recent: Vec<String>,
     /// The last write that was acknowledged.
     written: Written,
+    /// The ids of the sessions so far.
+    sessions: BTreeSet<u64>,
     report: ProbeReport,
 }
 
@@ -119,6 +124,7 @@ impl<C> Prober<C> {
             values: 0,
             recent: Vec::new(),
             written: Written::default(),
+            sessions: BTreeSet::new(),
         }
     }
 
@@ -148,7 +154,7 @@ impl<C> Prober<C> {
     where
         C: ProbeClients<T>,
     {
-        use NodeService::{Leading, Session, Snapshot, Write};
+        use NodeService::{Leading, Session, Write};
         let (nodes, is_whole) = self.sound_nodes(testbed, nodes);
         if self.plan.services.is_empty() || nodes.is_empty() {
             return Ok(0);
@@ -159,7 +165,7 @@ impl<C> Prober<C> {
             let at = match service {
                 Session if self.plan.has(Leading) && is_whole => Vec::new(),
                 Session => vec![None],
-                Snapshot | Leading if !is_whole => Vec::new(),
+                Leading if !is_whole => Vec::new(),
                 Leading => Vec::from_iter(leaders(&nodes, testbed.monitor().leader()).map(Some)),
                 _ => nodes.iter().copied().map(Some).collect(),
             };

@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use stores::store::Allows;
 
-use super::Scenario;
 use super::admit::Site;
+use super::{Scenario, Spanned};
 use crate::probes::{NodeService, ProbePlan};
 use crate::store::{Assumption, Capability, Guarantees};
 use crate::syntax::Within;
@@ -80,6 +80,7 @@ impl Scenario {
             left_out: Vec::new(),
             must_catch_up: must_agree || is_recorded,
             is_recorded,
+            may_lose_writes: guarantees.may_fork(),
         };
         for service in [Write, Watch, Scan, Read, Session, Snapshot, Leading]
             .into_iter()
@@ -103,14 +104,16 @@ impl Scenario {
     ) -> Option<&'static str> {
         use NodeService::{Leading, Scan, Session, Snapshot, Watch};
         let (store, workload) = (&self.cluster.target, &self.workload);
+        // A store may speak the protocol in part, and its scenario then has no such clients.
+        let is_unused = |clients: Spanned<u32>| clients.value == 0 && self.checks.services.is_none();
         Some(match service {
             _ if self.services() == Services::None => "`services: none`",
             _ if self.checks.recovers_within == Within::Off => "`recovers_within: false`",
             _ if store.has_shards() => "a node has only some of the keys",
             _ if !at_each_node.reads => "not every node answered reads before the load",
-            Watch if workload.watches.value == 0 => "the workload has none",
-            Scan if workload.scans.value == 0 => "the workload has none",
-            Session if workload.sessions.value == 0 => "the workload has none",
+            Watch if is_unused(workload.watches) => "the workload has none",
+            Scan if is_unused(workload.scans) => "the workload has none",
+            Session if is_unused(workload.sessions) => "the workload has none",
             Snapshot if !site.offers(Capability::Snapshots, store) => "this place does not allow it",
             Leading if !site.offers(Capability::Transfers, store) => "this place does not allow it",
             Leading if self.tolerance().settle_time.is_some() => "the store may refuse a transfer",

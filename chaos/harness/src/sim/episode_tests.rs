@@ -40,11 +40,10 @@ fn the_correct_store_passes_and_the_load_ends_with_the_episodes() {
 /// The idle time is longer than every deadline, and the crash leaves the writes from before it unanswered.
 #[test]
 fn a_store_that_nobody_writes_to_is_not_accused_and_gets_its_writes_back() {
-    let mut scenario = scenario(
+    let scenario = scenario(
         "- { name: idle, load: { writes: 0, after: 25T }, steps: [kill: { target: leader, for: 1T }] }\n\
          - { name: large, load: { value_size: 1048576, values: 2 }, steps: [pause: { target: follower, for: 2T }] }\n",
     );
-    scenario.workload.sessions.value = 0;
     let seed = testkit::seed_or(1);
     let verdict = simulated(&scenario, seed).verdict;
     assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
@@ -69,6 +68,21 @@ fn a_store_that_nobody_writes_to_is_not_accused_and_gets_its_writes_back() {
         .filter(|event| event.kind == record::EventKind::Invoke && event.f != record::Function::Read);
     let meanwhile = writes.filter(|write| write.time > idle.from + 100 && Some(write.time) < idle.until);
     assert_eq!(meanwhile.count(), 0);
+}
+
+#[test]
+fn the_correct_store_passes_with_the_longest_keys_and_varied_arguments() {
+    let text = "name: a\nduration: 4s\nworkload: { rate: 50/s, key_size: 4096, arguments: varied }\n\
+                faults: [kill: { target: leader, at: 1s, for: 1s }]";
+    let (scenario, seed) = (Scenario::parse("a.yaml", text).unwrap(), testkit::seed_or(1));
+    let verdict = simulated(&scenario, seed).verdict;
+    assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
+    let stop = StopConditions::of(&Demands::default(), true);
+    let (record, _) = Run::new(&scenario, seed, stop, None).finish();
+    assert_eq!(
+        record.events.iter().map(|event| event.key.len()).max(),
+        Some(4096)
+    );
 }
 
 #[test]

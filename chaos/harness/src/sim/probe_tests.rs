@@ -45,9 +45,14 @@ fn a_pass_names_what_was_shown_and_what_was_not() {
             "all 3 nodes showed watches, scans, reads, sessions, snapshots, leading",
         ),
         (
-            "all",
+            "null",
             FULL_DISK,
             "not checked at each node: watches, scans (the workload has none)",
+        ),
+        (
+            "all",
+            FULL_DISK,
+            "all 3 nodes showed watches, scans, reads, sessions, snapshots, leading",
         ),
         (
             "clients",

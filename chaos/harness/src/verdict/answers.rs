@@ -45,6 +45,7 @@ impl Answers<'_> {
                 && scenario.checks.linearizable
                 && !may_be_stale
                 && of_history.iter().all(is_in_order),
+            scans_are_fresh: !may_be_stale,
             settled_at: self.final_reads_from.filter(|_| until.is_none()),
             until,
             samples: context.events.samples,
@@ -68,11 +69,13 @@ impl Answers<'_> {
     pub(crate) fn check_alone(self, history: &History, level: EvidenceLevel) -> Vec<Check> {
         let basis = Basis {
             indexes: if level == EvidenceLevel::All {
-                Indexes::OfChanges
+                // The store is unknown.
+                Indexes::OfValues
             } else {
                 Indexes::Unused
             },
             reads_are_fresh: false,
+            scans_are_fresh: true,
             settled_at: self.final_reads_from,
             until: None,
             samples: &[],
@@ -89,11 +92,13 @@ fn first_excused_loss(context: CheckContext<'_>) -> Option<Nanos> {
     }
     let in_any_fault = guarantees.allows(Allows::LossInFailover) || guarantees.allows(Allows::LossInOutage);
     let faults = context.events.faults.iter().zip(context.events.effects);
-    let faults = faults.filter_map(|(window, effect)| match in_any_fault {
-        true => Some(window.injecting),
-        false => window
+    let faults = faults.filter_map(|(window, effect)| {
+        if in_any_fault {
+            return Some(window.injecting);
+        }
+        window
             .healing
-            .filter(|_| effect.alters_files() && !must_survive_damage(context)),
+            .filter(|_| effect.alters_files() && !must_survive_damage(context))
     });
     faults
         .chain(unsynced_losses(context).into_iter().map(|(at, _)| at))

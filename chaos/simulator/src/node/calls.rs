@@ -73,8 +73,7 @@ impl Node {
         self.watches.retain(|(other, _)| *other != ticket);
     }
 
-    /// Sends each watch the changes that it has not got. The messages that only report a position are left out: a client leaves a
-    /// silent stream before the first is due.
+    /// Sends each watch the changes that it has not got. The messages that only report a position are left out.
     pub(super) fn feed_watches(&mut self, actions: &mut Actions) {
         let (store, term) = (self.replica.store(), self.replica.core().term());
         self.watches.retain_mut(|(ticket, cursor)| {

@@ -16,6 +16,9 @@ use super::{Report, Request, Response, Step, StepResult, refusal};
 
 /// The shortest and the longest time on one stream.
 const STREAM_DURATIONS: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(1500)];
+/// Some streams last until a node that has no change for them reports its position.
+const PATIENT_STREAM: Duration = Duration::from_secs(6);
+const PATIENT_SHARE: f64 = 0.05;
 /// The most streams of a watch. Each resumes on the next node.
 const STREAMS_MAX: u32 = 3;
 /// A watch ends once it has received this many changes, which limits the size of the record.
@@ -147,7 +150,11 @@ impl ShortWatches {
                 time: now,
             })));
         }
-        let length = draw::duration(&mut self.rng, STREAM_DURATIONS[0], STREAM_DURATIONS[1]);
+        let length = if self.rng.random_bool(PATIENT_SHARE) {
+            PATIENT_STREAM
+        } else {
+            draw::duration(&mut self.rng, STREAM_DURATIONS[0], STREAM_DURATIONS[1])
+        };
         current.leave_at = Some(now + length.as_nanos() as Nanos);
         current.is_holding = self.rng.random_bool(0.25);
         if current.is_holding {

@@ -45,6 +45,7 @@ impl Record {
         let history = History::new(&record.events).unwrap();
         let basis = Basis {
             settled_at: text.contains("settled").then_some(90),
+            scans_are_fresh: !text.contains("weak"),
             ..BY_VALUES
         };
         check_answers(&history, &record.observations, &record.answers, &basis)
@@ -72,7 +73,7 @@ impl Record {
             entries: changes(words),
         };
         let answer = match what {
-            "settled" => return,
+            "settled" | "weak" => return,
             "write" | "maybe" | "failed" | "read" | "swap" | "unsent" => {
                 return self.operation((begun, time), what, words);
             }
@@ -257,6 +258,7 @@ const CASES: &[(&str, &str)] = &[
     ("0 9 compacted {5|6}", "named 5 as the first index"),
     // Scans.
     ("1 2 write a=1; 3 4 write a=2; {5|4} 9 scan a=1", "not requested until"),
+    ("1 2 write a=1; 3 4 write a=2; 5 9 scan a=1{|; 0 0 weak}", "not requested until"),
     ("1 2 write a=1; 3 4 write a=; 5 9 {scan|stale} a=1", "a was absent"),
     ("1 2 write a=1; 3 4 {failed|maybe} a=; 5 9 scan", "nothing for a"),
     ("1 2 write a=; 3 4 write a=1; 5 9 scan {|a=1}", "nothing for a"),

@@ -20,6 +20,7 @@ use crate::history::History;
 const BY_VALUES: Basis<'static> = Basis {
     indexes: Indexes::Unused,
     reads_are_fresh: true,
+    scans_are_fresh: true,
     settled_at: None,
     until: None,
     samples: &[],

@@ -10,6 +10,7 @@ use stores::store::Allows;
 use super::agreement::{Readers, agreement, compare_digests};
 use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT, FinalReadPlan};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, node_reads};
+use crate::clients::Clients;
 use crate::fault::Deadline;
 use crate::scenario::Reads;
 use crate::testbed::DamageLog;
@@ -21,11 +22,11 @@ impl Driver<'_> {
         &self,
         damage: &DamageLog,
         workload: &Workload,
+        clients: &mut Clients,
         record: &mut RunRecord,
     ) -> Result<FinalReadPlan, Failure> {
         let (scenario, limit) = (self.run.scenario, self.timeout_after_load());
-        let mut serves = self.write_last(&self.client, limit).await.is_some();
-        record.final_write_acknowledged = Some(serves);
+        let mut serves = self.write_for_watches(limit, clients, record).await;
         if !serves && self.serves_new_client().await? {
             serves = true;
             // It is unknown when the client broke, so the break covers the whole run.

@@ -74,7 +74,8 @@ impl Driver<'_> {
                 at_nodes: true,
             }
         } else {
-            self.wait_before_final_reads(damage, workload, record).await?
+            self.wait_before_final_reads(damage, workload, clients, record)
+                .await?
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
@@ -143,7 +144,24 @@ impl Driver<'_> {
         write_value(self.run.scenario, client, self.keys.probe(), LAST_VALUE, limit).await
     }
 
-    /// Makes a last write, which every watch has to deliver, and waits until all nodes agree.
+    /// Makes the last write, and waits until every watch has delivered it. Returns whether it was acknowledged within `limit`.
+    pub(super) async fn write_for_watches(
+        &self,
+        limit: Duration,
+        clients: &mut Clients,
+        record: &mut RunRecord,
+    ) -> bool {
+        let last = self.write_last(&self.client, limit).await;
+        record.final_write_acknowledged = Some(last.is_some());
+        if let Some(index) = last {
+            clients
+                .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
+                .await;
+        }
+        last.is_some()
+    }
+
+    /// Makes the last write, and waits until all nodes agree.
     async fn wait_for_convergence(
         &self,
         from: Nanos,
@@ -151,13 +169,7 @@ impl Driver<'_> {
         damage: &DamageLog,
         record: &mut RunRecord,
     ) -> Digests {
-        let last = self.write_last(&self.client, FINAL_READS_TIMEOUT).await;
-        record.final_write_acknowledged = Some(last.is_some());
-        if let Some(index) = last {
-            clients
-                .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
-                .await;
-        }
+        self.write_for_watches(FINAL_READS_TIMEOUT, clients, record).await;
         let within = record.convergence_limit(self.run.scenario);
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;

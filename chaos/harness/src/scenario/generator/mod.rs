@@ -52,7 +52,7 @@ const RESTORES: [bool; 5] = [true, false, false, false, false];
 /// Two of three have clients of locks. These never pause, so the store is only idle in the others.
 const LOCKS: [bool; 3] = [true, true, false];
 /// One of three probes the services of a node before it is restarted. The others leave a node as it is from one episode to the next.
-const PROBES_BEFORE_RESTARTS: [bool; 3] = [true, false, false];
+const SERVICES: [Services; 3] = [Services::BeforeRestarts, Services::All, Services::All];
 
 /// The generator of episodes, in one of its versions.
 #[derive(Debug, Clone, PartialEq)]
@@ -185,12 +185,8 @@ impl Generator {
             scenario.workload.drop_default_clients();
         }
         scenario.draw_load(&library.runs, store, seed);
-        if self.version() > 1
-            && scenario.checks.services.is_none()
-            && scenario.services() == Services::All
-            && Topic::Services.deal(&PROBES_BEFORE_RESTARTS, 1, seed, 0)[0]
-        {
-            scenario.checks.services = Some(Services::BeforeRestarts);
+        if self.version() > 1 && scenario.checks.services.is_none() && scenario.services() == Services::All {
+            scenario.checks.services = Some(Topic::Services.deal(&SERVICES, 1, seed, 0)[0]);
         }
         if self.version() > 1
             && scenario.workload.locks.is_none()

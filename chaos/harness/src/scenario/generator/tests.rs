@@ -206,7 +206,7 @@ fn second_version(rest: &str, seeds: std::ops::RangeInclusive<u64>) -> Vec<Scena
 
 #[test]
 fn version_2_draws_what_version_1_never_does() {
-    let runs = second_version("", 1..=10);
+    let runs = second_version("", 0..=10);
     for run in &runs {
         Scenario::parse("drawn.yaml", &run.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
     }
@@ -220,6 +220,9 @@ fn version_2_draws_what_version_1_never_does() {
             .iter()
             .any(|shape| shape.writes == 0.0 && shape.reads > 0.0)
     );
+    assert!(runs.iter().any(|run| run.workload.key_size.is_some()));
+    assert!(runs.iter().any(|run| run.workload.arguments.is_some()));
+    assert!(runs.iter().any(|run| run.services() == Services::BeforeRestarts));
     assert!(shapes.iter().any(|shape| shape.writes > 1.0));
     assert!(shapes.iter().any(|shape| shape.large_size == 1 << 20));
     let mut old = runs

@@ -1,5 +1,8 @@
 //! The checks `serves_clients` and `nodes_serve`: clients that keep trying get an answer.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
 use record::{Check, CheckName, Nanos, Observation};
 
@@ -9,9 +12,32 @@ use crate::analysis::writes::Writes;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::scenario::Group;
+use crate::verdict::RunRecord;
 
 /// An auxiliary client may run into this many timeouts at nodes that were unavailable before: it asks one node at a time.
 const TIMEOUTS_LOST: Nanos = 2;
+
+/// When a watch of all keys was told that the changes are compacted which it has then skipped. That is its answer to these changes.
+fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
+    let (mut next, mut skipped) = (BTreeMap::new(), BTreeSet::new());
+    for observation in &record.observations {
+        if let Observation::Watch(message) = observation {
+            let expected = next
+                .insert(message.watch, message.index.saturating_add(1))
+                .unwrap_or(1);
+            skipped.extend((message.from > expected).then_some(expected));
+        }
+    }
+    record.answers.iter().filter_map(move |answer| match answer {
+        Answer::Refusal(Refusal {
+            request: Refused::Watch { start_index },
+            cause: Cause::Compacted(_),
+            time,
+            ..
+        }) if skipped.contains(start_index) => Some(*time),
+        _ => None,
+    })
+}
 
 /// Reads are answered while the same majority is available; scans, watches and sessions while all nodes are.
 pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
@@ -24,6 +50,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
             Observation::Stamped(answer) => sessions.push(answer.time),
         }
     }
+    watches.extend(compactions(facts.record));
     let changes = Writes::of_values(&facts.record.events).acked;
     let (reads, writes) = (&facts.services.reads, &facts.services.writes_or_refusals);
     let auxiliary = [

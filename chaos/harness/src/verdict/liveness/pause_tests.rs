@@ -1,6 +1,7 @@
 //! Records of loads that pause, and of probes that have missed their deadline. The deadline is two seconds.
 
-use record::{EventKind, Function, StampReply, StampedAnswer};
+use record::answers::{Answer, Cause, Refusal, Refused};
+use record::{EventKind, Function, Observation, StampReply, StampedAnswer, WatchMessage};
 
 use super::tests::{NONE, SECOND, busy, fails_if, kill, nodes, operation, scenario, violated};
 use super::*;
@@ -69,6 +70,39 @@ fn a_session_that_pauses_is_owed_nothing() {
     };
     assert_eq!(silent(false), NONE);
     assert_eq!(silent(true), ["serves_clients"]);
+}
+
+#[test]
+fn a_watch_is_not_owed_the_changes_that_it_was_told_are_compacted() {
+    let violated = |resumed_from| {
+        let mut record = pausing(8..18, 6);
+        let message = |time, from, index| {
+            Observation::Watch(WatchMessage {
+                watch: 0,
+                prefix: String::new(),
+                time,
+                node: "n1".to_owned(),
+                from,
+                index,
+                changes: Vec::new(),
+            })
+        };
+        record
+            .observations
+            .extend((1..=7).map(|at| message(at * SECOND, at, at)));
+        record.observations.push(message(19 * SECOND, resumed_from, 20));
+        record.answers.push(Answer::Refusal(Refusal {
+            time: 9 * SECOND,
+            node: "n1".to_owned(),
+            key: String::new(),
+            request: Refused::Watch { start_index: 8 },
+            cause: Cause::Compacted(12),
+            message: String::new(),
+        }));
+        violated(&scenario(""), record)
+    };
+    assert_eq!(violated(12), NONE);
+    assert_eq!(violated(8), ["serves_clients"], "another node had the changes");
 }
 
 #[test]
