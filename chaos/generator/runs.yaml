@@ -16,11 +16,12 @@ regular:
       - partition: { id: second, target: b, mode: drop|refuse, after: first, for: 0.3T, hold: true }
       - partition: { id: third, target: old, mode: drop|refuse, after: second, for: 0.3T, hold: true }
       - partition|partition|kill: { target: a|b|leader, after: third, for: 0.3T, hold: true }
-  # Only in the runs that restore a node.
+  # Only in the runs that restore a node. The restart lets every peer meet a later incarnation than the copy knows.
   - name: restored
     since: 2
     steps:
-      - backup-restore: { id: back, target: d, for: 1T..4T }
+      - backup-restore: { id: back, target: d, for: 6T..9T }
+      - kill: { target: d, with: back, offset: 0.5T..1.5T, for: 0.1T..0.5T }
       - one-of: [~, snapshot: { target: d|all, during: back }]
       - one-of: [~, transfer: { target: d, after: back, offset: 0.1T..2T }]
 

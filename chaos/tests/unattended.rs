@@ -38,7 +38,7 @@ fn on_terminal(scratch: &Scratch, script: &str, scenario: &str) -> Terminal {
 }
 
 #[test]
-fn long_commands_keep_ignoring_signals_and_end_in_order_under_timeout() {
+fn long_commands_keep_ignoring_hangups_and_end_in_order_under_timeout() {
     for (line, has_nodes) in [
         ("run scenario.yaml", true),
         ("up --nodes 1", true),
@@ -59,21 +59,19 @@ fn long_commands_keep_ignoring_signals_and_end_in_order_under_timeout() {
         let command = command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.stdin(Stdio::null()).spawn().unwrap();
         let handles_stop = |process| is_in_mask(process, "SigCgt", Signal::SIGTERM);
-        let nodes = eventually("the command and its nodes to handle signals", || {
+        eventually("the command and its nodes to handle signals", || {
             let mut nodes = children(child.id());
             nodes.retain(|node| handles_stop(*node));
             let is_ready = handles_stop(child.id()) && nodes.is_empty() != has_nodes;
-            is_ready.then_some(nodes).ok_or(line)
+            is_ready.then_some(()).ok_or(line)
         });
-        let ignores = |process, signal| is_in_mask(process, "SigIgn", signal);
-        // A node of the reference store handles SIGHUP, and does not end at it.
-        let is_ignored = [Signal::SIGHUP, Signal::SIGINT].map(|signal| ignores(child.id(), signal));
-        let is_inherited = nodes.iter().all(|node| ignores(*node, Signal::SIGINT));
+        let is_ignored =
+            [Signal::SIGHUP, Signal::SIGINT].map(|signal| is_in_mask(child.id(), "SigIgn", signal));
         for sent in [Signal::SIGTERM, Signal::SIGTERM, Signal::SIGCONT] {
             signal(&child, sent);
         }
         let output = child.wait_with_output().unwrap();
-        assert!(is_ignored == [true; 2] && is_inherited, "{line}");
+        assert_eq!(is_ignored, [true, false], "{line}");
         let said = printed(&output, if line.starts_with("up") { 0 } else { 130 });
         assert!(said.contains("interrupted: "), "{line}: {said}");
         scratch.wait_until_gone();

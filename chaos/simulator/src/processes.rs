@@ -166,6 +166,9 @@ impl World {
                 if earned || !vote.granted {
                     Ok(())
                 } else {
+                    let to = self
+                        .machine_of(to)
+                        .map_or_else(|| to.to_string(), |peer| format!("n{}", peer + 1));
                     Err((
                         CheckName::LeaderCompleteness,
                         format!(

@@ -1,7 +1,7 @@
 //! The signals that stop a program.
 //!
-//! A signal that was ignored when the program started gets no handler: SIGHUP under `nohup`, SIGINT and SIGQUIT after `&` in a script. So
-//! it stays ignored, also in the processes that the program starts. SIGTERM always counts.
+//! A signal that was ignored when the program started gets no handler, such as SIGHUP under `nohup`. So it stays ignored, also in the
+//! processes that the program starts. SIGTERM and SIGINT always count: `&` in a script ignores SIGINT, and yet scripts stop their jobs with it.
 
 use std::fs;
 use std::future::poll_fn;
@@ -26,11 +26,11 @@ const INTERRUPTED: i32 = 130;
 /// A second signal within this time may be a copy of the first.
 const COPY_WINDOW: Duration = Duration::from_millis(300);
 
-/// Whether this process was started with a signal ignored. False if that is unknown.
-pub fn is_ignored(signal: Signal) -> bool {
+/// Whether a signal stays ignored, as it was at the start of this process. False if that is unknown.
+fn is_ignored(signal: Signal) -> bool {
     static STATUS: LazyLock<String> =
         LazyLock::new(|| fs::read_to_string("/proc/self/status").unwrap_or_default());
-    signal != Signal::SIGTERM && is_ignored_in(&STATUS, signal)
+    !matches!(signal, Signal::SIGTERM | Signal::SIGINT) && is_ignored_in(&STATUS, signal)
 }
 
 /// `status` is the content of `/proc/PID/status`; bit 0 of `SigIgn` is signal 1.
@@ -40,15 +40,10 @@ fn is_ignored_in(status: &str, signal: Signal) -> bool {
         .is_some_and(|mask| (mask >> (signal as i32 - 1)) & 1 == 1)
 }
 
-/// Stops this process as Ctrl-C does, even if it ignores SIGINT.
+/// Stops this process as Ctrl-C does.
 pub fn interrupt_this_process() {
-    let signal = if is_ignored(Signal::SIGINT) {
-        Signal::SIGTERM
-    } else {
-        Signal::SIGINT
-    };
     // A process may always signal itself.
-    let _ = kill(Pid::this(), signal);
+    let _ = kill(Pid::this(), Signal::SIGINT);
 }
 
 /// Handlers of some signals. The signals no longer end the process, even after this is dropped.
@@ -56,7 +51,7 @@ pub fn interrupt_this_process() {
 pub struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
-    /// Handles those of the signals that are not [ignored](is_ignored). Needs a tokio runtime.
+    /// Handles those of the signals that do not stay ignored. Needs a tokio runtime.
     pub fn listen(signals: &[Signal]) -> io::Result<Signals> {
         let handled = signals.iter().filter(|signal| !is_ignored(**signal));
         let handlers =

@@ -27,9 +27,9 @@ const ERROR_BYTES_MAX: usize = 10_000;
 const IMPOSSIBLE: &str = "../plain/below";
 /// A login whose password has a comma, at which parsers of lists split it.
 const LOGIN: &str = "app:SeCrEt,SeCrEt@127.0.0.1:0";
-/// Runs a command in the background with SIGHUP and SIGINT ignored, and keeps sending it both. `wait` also returns if the job is stopped.
-const UNATTENDED: &str = r#"trap '' HUP INT; set -m; "$@" & job=$!
-    while kill -HUP $job && kill -INT $job; do sleep 0.01; done 2>/dev/null &
+/// Runs a command in the background with SIGHUP ignored, and keeps sending it that. `wait` also returns if the job is stopped.
+const UNATTENDED: &str = r#"trap '' HUP; set -m; "$@" & job=$!
+    while kill -HUP $job; do sleep 0.01; done 2>/dev/null &
     wait $job; code=$?; kill -KILL $job 2>/dev/null; exit $code"#;
 
 /// A program, and how to call its commands.

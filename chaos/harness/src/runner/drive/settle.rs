@@ -169,7 +169,7 @@ impl Driver<'_> {
         damage: &DamageLog,
         record: &mut RunRecord,
     ) -> Digests {
-        self.write_for_watches(FINAL_READS_TIMEOUT, clients, record).await;
+        let serves = self.write_for_watches(FINAL_READS_TIMEOUT, clients, record).await;
         let within = record.convergence_limit(self.run.scenario);
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
@@ -188,7 +188,7 @@ impl Driver<'_> {
             }
             let is_over = std::time::Instant::now() > deadline;
             let since = if is_over { began } else { began + DIGEST_TIMEOUT };
-            if may_read && last.is_some() && lack_digests(&samples, &names, since) {
+            if may_read && serves && lack_digests(&samples, &names, since) {
                 return Digests::Missing;
             }
             if is_over {

@@ -3,8 +3,8 @@
 //! The rule that refuses an episode also has the sentence by which a hunt names the gap.
 
 use super::limits::Limits;
-use crate::fault::episode::{Episode, NodeSelector};
-use crate::fault::{Data, NodeEffects};
+use crate::fault::episode::{Episode, NodeSelector, Step};
+use crate::fault::{Data, NodeEffects, Process};
 use crate::store::Capability;
 
 pub(super) struct Exclusion {
@@ -39,19 +39,24 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         concerns: Capability::Kill,
         applies: |limits| limits.store.survives_damage,
         refuses: |limits, episode| {
-            let is_damaged_role = |who: &NodeSelector| matches!(who, NodeSelector::Role(role) if role == "d");
             let mut altering = episode.steps.iter().filter(|step| limits.alters_data(step));
-            altering.any(|step| !step.sides().flat_map(|side| &side.0).all(is_damaged_role))
+            altering.any(|step| !is_aimed_at_d(step))
         },
     },
     Exclusion {
-        what: "a restore from a backup beside any fault but a transfer or a snapshot",
-        why: "only a node that has witnessed the lost writes can tell that a copy is old",
+        what: "a restore from a backup without a restart since the copy, or beside another fault than a transfer or a snapshot",
+        why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
         applies: |limits| limits.store.survives_damage,
         refuses: |_, episode| {
-            has(episode, |effects| effects.data == Data::Restored)
-                && episode.steps.iter().filter(|step| step.kind.is_lasting()).count() > 1
+            let lasting: Vec<_> = episode
+                .steps
+                .iter()
+                .filter(|step| step.kind.is_lasting())
+                .collect();
+            let is_restarted = matches!(lasting[..], [restore, restart]
+                if restart.kind.node_effects().process == Process::Ends && is_aimed_at_d(restore) && is_aimed_at_d(restart));
+            has(episode, |effects| effects.data == Data::Restored) && !is_restarted
         },
     },
     Exclusion {
@@ -79,6 +84,12 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |_, _| false,
     },
 ];
+
+/// Whether a step hits only the node that may be damaged.
+fn is_aimed_at_d(step: &Step) -> bool {
+    let mut targets = step.sides().flat_map(|side| &side.0);
+    targets.all(|who| matches!(who, NodeSelector::Role(role) if role == "d"))
+}
 
 /// Whether a step of the episode has such effects.
 pub(super) fn has(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> bool {

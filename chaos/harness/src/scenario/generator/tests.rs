@@ -267,15 +267,19 @@ fn version_2_excludes_combinations_where_version_1_excludes_kinds() {
     };
     let damage = "disk: { target: d, effect: bit-flip, for: 1T }";
     let (restore, removal) = (
-        "backup-restore: { target: d, for: 1T }",
+        "backup-restore: { target: d, for: 6T }",
         "remove: { target: a, for: 1T }",
     );
-    for steps in [damage, restore] {
+    for steps in [
+        damage,
+        &format!("{restore}, kill: {{ target: d, offset: 1T, for: 0.5T }}"),
+    ] {
         assert_eq!(allows(steps), [false, true], "{steps}");
     }
     for steps in [
         "clock: { target: a, jump: 1s, for: 1T }".to_owned(),
         format!("{damage}, {removal}"),
+        restore.to_owned(),
         format!("{restore}, kill: {{ target: a, for: 1T }}"),
     ] {
         assert_eq!(allows(&steps), [false, false], "{steps}");
