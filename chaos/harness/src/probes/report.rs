@@ -97,7 +97,7 @@ impl ProbeReport {
             let leads = is_whole && self.services.contains(&NodeService::Leading);
             let shown = self.services.iter().filter(|service| match service {
                 NodeService::Session => leads,
-                NodeService::Snapshot | NodeService::Leading => is_whole,
+                NodeService::Leading => is_whole,
                 _ => true,
             });
             let nodes = if is_whole {

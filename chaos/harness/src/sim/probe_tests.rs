@@ -32,8 +32,8 @@ fn serves_again(verdict: &Verdict) -> &Check {
     checks.find(|check| check.name == CheckName::ServesAgain).unwrap()
 }
 
-/// Only the leader gets requests, and the disk of a follower is full for a while.
-const FULL_DISK: &str = "duration: 3s\nworkload: { rate: 100/s, watches: 0, scans: 0 }\n\
+/// Only the leader gets requests, and the disk of a follower is full for a while. The values are so large that its log needs a new segment meanwhile.
+const FULL_DISK: &str = "duration: 3s\nworkload: { rate: 100/s, value_size: 30000, watches: 0, scans: 0 }\n\
                          faults: [disk: { target: follower, effect: full, at: 1s, for: 1s }]";
 
 #[test]
@@ -47,7 +47,7 @@ fn a_pass_names_what_was_shown_and_what_was_not() {
         (
             "null",
             FULL_DISK,
-            "not checked at each node: watches, scans (the workload has none)",
+            "not checked at each node: watches, scans, sessions (the workload has none)",
         ),
         (
             "all",
@@ -74,7 +74,7 @@ fn a_follower_that_stays_behind_is_found_although_no_client_asks_it() {
     assert!(
         serves_again(&found)
             .detail
-            .contains("answered no read with current data"),
+            .contains("sent no change to a watch"),
         "{found:#?}"
     );
     let unprobed = verdict("none", FULL_DISK);
