@@ -26,11 +26,11 @@ const INTERRUPTED: i32 = 130;
 /// A second signal within this time may be a copy of the first.
 const COPY_WINDOW: Duration = Duration::from_millis(300);
 
-/// Whether a signal stays ignored, as it was at the start of this process. False if that is unknown.
-fn is_ignored(signal: Signal) -> bool {
+/// Whether this process was started with a signal ignored. False if that is unknown. The first call has to precede any handler.
+pub(crate) fn is_ignored(signal: Signal) -> bool {
     static STATUS: LazyLock<String> =
         LazyLock::new(|| fs::read_to_string("/proc/self/status").unwrap_or_default());
-    !matches!(signal, Signal::SIGTERM | Signal::SIGINT) && is_ignored_in(&STATUS, signal)
+    is_ignored_in(&STATUS, signal)
 }
 
 /// `status` is the content of `/proc/PID/status`; bit 0 of `SigIgn` is signal 1.
@@ -53,7 +53,9 @@ pub struct Signals(Vec<(Signal, unix::Signal)>);
 impl Signals {
     /// Handles those of the signals that do not stay ignored. Needs a tokio runtime.
     pub fn listen(signals: &[Signal]) -> io::Result<Signals> {
-        let handled = signals.iter().filter(|signal| !is_ignored(**signal));
+        let handled = signals
+            .iter()
+            .filter(|signal| !is_ignored(**signal) || matches!(signal, Signal::SIGTERM | Signal::SIGINT));
         let handlers =
             handled.map(|&signal| Ok((signal, unix::signal(SignalKind::from_raw(signal as i32))?)));
         handlers.collect::<io::Result<_>>().map(Signals)

@@ -72,9 +72,7 @@ fn a_follower_that_stays_behind_is_found_although_no_client_asks_it() {
     let found = verdict("clients", FULL_DISK);
     assert_eq!(found.outcome, Outcome::Liveness, "{found:#?}");
     assert!(
-        serves_again(&found)
-            .detail
-            .contains("sent no change to a watch"),
+        serves_again(&found).detail.contains("sent no change to a watch"),
         "{found:#?}"
     );
     let unprobed = verdict("none", FULL_DISK);
