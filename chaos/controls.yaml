@@ -71,9 +71,10 @@ stores:
         verdicts:
           - violation forbidden(failed-writes-applied) index_order=violation linearizable=violation converges=liveness?
           - violation forbidden(failed-writes-applied) linearizable=violation online=violation index_order=violation?
+          - violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation converges=liveness?
         reason: >-
-          Two findings, both after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`, and the old leader
-          needs minutes to catch up, as in `nats-slow-rollback`.
+          Findings, all after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`; reads return the old
+          leader's values; and that server needs minutes to catch up, as in `nats-slow-rollback`.
       - scenarios: [leader-isolated]
         versions: 2.15.3
         verdicts: [liveness catches_up=liveness nodes_serve=liveness recovers_within=liveness serves_clients=liveness]

@@ -18,7 +18,7 @@ class Dictionary(batteries.ReplDict):
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         arguments = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        local = {"/local": data.get, "/status": node.getStatus}.get(self.path)
+        local = {"/local": data.get, "/status": lambda: reported[0]}.get(self.path)
         try:
             status, result = 200, local(*arguments) if local else getattr(data, self.path[1:])(*arguments, sync=True, timeout=5)
         except SyncObjException as error:
@@ -30,5 +30,8 @@ port, raft, others, directory = sys.argv[1:]
 data = Dictionary()
 settings = SyncObjConf(journalFile=f"{directory}/journal", fullDumpFile=f"{directory}/dump", commandsWaitLeader=False, connectionRetryTime=0.5)
 node = SyncObj(raft, others.split(",") if others else [], settings, consumers=[data])
+# Between two ticks, role and term belong together. Another thread could see the role of a deposed leader with its new term.
+reported = [node.getStatus()]
+node.addOnTickCallback(lambda: reported.__setitem__(0, node.getStatus()))
 ThreadingHTTPServer.request_queue_size = 128
 ThreadingHTTPServer(("127.0.0.1", int(port)), Handler).serve_forever()
