@@ -33,7 +33,6 @@ use self::timeline::Timeline;
 use crate::history::History;
 
 /// What the checks of answers may rely on.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct Basis<'a> {
     /// What the indexes in the responses mean.
@@ -51,7 +50,6 @@ pub struct Basis<'a> {
 }
 
 /// What the indexes in the responses mean.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Indexes {
     /// Nothing: only values and real time count.
@@ -81,7 +79,6 @@ pub fn check_observations(
 }
 
 /// Like [`check_observations`], with all further answers of a run.
-#[doc(hidden)]
 pub fn check_answers(
     history: &History,
     observations: &[Observation],

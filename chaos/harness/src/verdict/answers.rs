@@ -1,7 +1,7 @@
 //! Chooses what the checks of watches, scans, sessions and operators' requests may rely on in a run.
 
 use checker::history::History;
-use checker::{Basis, Indexes};
+use checker::internal::{Basis, Indexes, check_answers};
 use record::answers::Answer;
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
 use stores::store::Allows;
@@ -50,7 +50,7 @@ impl Answers<'_> {
             until,
             samples: context.events.samples,
         };
-        let mut checks = checker::check_answers(history, self.observations, self.answers, &basis);
+        let mut checks = check_answers(history, self.observations, self.answers, &basis);
         for check in checks
             .iter_mut()
             .filter(|check| check.status == CheckStatus::Pass)
@@ -80,7 +80,7 @@ impl Answers<'_> {
             until: None,
             samples: &[],
         };
-        checker::check_answers(history, self.observations, self.answers, &basis)
+        check_answers(history, self.observations, self.answers, &basis)
     }
 }
 
