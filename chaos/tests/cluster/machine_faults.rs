@@ -53,10 +53,15 @@ fn acknowledging_writes_in_memory_is_caught_by_power_loss() {
 #[test]
 fn the_correct_store_survives_power_loss_with_lost_writes() {
     let scratch = Scratch::new();
-    let torn = "  - power-loss: { target: leader, torn: true, at: 7500ms, for: 500ms }\n";
-    scratch.pass_in_time(&scenario("11s", &format!("{POWER_LOSS_ALL}{torn}")), &[]);
+    // An episode begins when the cluster serves again, so there are writes to lose.
+    let scenario = "name: machine\nduration: 120s\nworkload: { rate: 300/s, clients: 16 }\nepisodes:\n\
+                    - { name: all, times: 2, steps: [power-loss: { target: all, for: 300ms }] }\n\
+                    - { name: torn, steps: [power-loss: { target: leader, torn: true, for: 500ms }] }\n";
+    scratch.pass_in_time(scenario, &[]);
     scratch.wait_until_gone();
-    for fault in faults(&scratch) {
+    let faults = faults(&scratch);
+    assert_eq!(faults.len(), 3);
+    for fault in faults {
         let reports_loss =
             |what: &str| what.contains("unsynced bytes lost") || what.contains("unsynced bytes survived");
         let has_loss = fault.evidence.iter().any(|evidence| reports_loss(&evidence.what));

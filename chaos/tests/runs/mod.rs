@@ -14,6 +14,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
 
+/// How often a scenario is run until each of its faults has to have taken effect.
+const ATTEMPTS_MAX: usize = 3;
+
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
     // The results of a test do not belong in the summary of the CI job.
@@ -93,7 +96,7 @@ impl Scratch {
         printed(&simulated.run(&simulated.write(scenario), &arguments), 0);
         assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
         let file = self.write(&without_deadlines(scenario));
-        let output = self.run(&file, &[&["--seed", "7"], more].concat());
+        let output = self.run_until_effective(&file, &[&["--seed", "7"], more].concat());
         if output.status.code() != Some(4) {
             printed(&output, 0);
             return;
@@ -105,6 +108,21 @@ impl Scratch {
             let is_fine = matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
             assert!(is_fine || is_behind, "{printed}");
         }
+    }
+
+    /// Repeats an inconclusive run in which a fault had no effect: on a busy machine, it may hit a cluster that still recovers from the
+    /// one before. Any other result is final.
+    fn run_until_effective(&self, scenario: &str, more: &[&str]) -> Output {
+        for _ in 1..ATTEMPTS_MAX {
+            let output = self.run(scenario, more);
+            if output.status.code() != Some(4) || self.status_of("faults_effective") == CheckStatus::Pass {
+                return output;
+            }
+            println!("{}", text(&output.stdout));
+            self.wait_until_gone();
+            fs::remove_dir_all(self.out()).unwrap();
+        }
+        self.run(scenario, more)
     }
 
     /// The status of a check in the verdict.
