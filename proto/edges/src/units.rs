@@ -133,6 +133,23 @@ pub fn count_in_parts(text: &str, parts: u64) -> Result<u64, &'static str> {
     number.exact(factor * u128::from(parts))
 }
 
+/// Writes whole seconds as [`duration`] reads them, in the largest unit that is exact.
+pub fn seconds_text(seconds: u64) -> String {
+    in_largest_unit(seconds, &[("h", 3600), ("m", 60)], "s")
+}
+
+/// Writes a size as [`bytes`] reads it, in the largest unit that is exact.
+pub fn bytes_text(bytes: u64) -> String {
+    in_largest_unit(bytes, &[("GiB", 1 << 30), ("MiB", 1 << 20)], "")
+}
+
+fn in_largest_unit(number: u64, units: &[(&str, u64)], smallest: &str) -> String {
+    let mut units = units.iter().copied();
+    let exact = units.find(|(_, size)| number > 0 && number.is_multiple_of(*size));
+    let (unit, size) = exact.unwrap_or((smallest, 1));
+    format!("{}{unit}", number / size)
+}
+
 /// The error for a text that does not have the expected form, such as [`DURATION_FORM`].
 pub fn not_in_form(text: &str, form: &str) -> String {
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
@@ -274,6 +291,23 @@ mod tests {
             &[],
             &[("64", "has no unit"), ("1MB", "is not bytes a second")],
         );
+    }
+
+    #[test]
+    fn what_is_written_is_read_again() {
+        for (seconds, text) in [(0, "0s"), (90, "90s"), (5400, "90m"), (28_800, "8h")] {
+            assert_eq!(seconds_text(seconds), text);
+            assert_eq!(duration(text), Ok(Duration::from_secs(seconds)));
+        }
+        for (size, text) in [
+            (0, "0"),
+            (1025, "1025"),
+            (1536 << 20, "1536MiB"),
+            (2 << 30, "2GiB"),
+        ] {
+            assert_eq!(bytes_text(size), text);
+            assert_eq!(bytes(text), Ok(size));
+        }
     }
 
     #[test]

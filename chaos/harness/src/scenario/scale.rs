@@ -52,7 +52,7 @@ impl Scale {
             ),
             (
                 "--max-memory",
-                self.max_memory.map(exact_size),
+                self.max_memory.map(edges::units::bytes_text),
                 Scale {
                     max_memory: None,
                     ..self
@@ -123,16 +123,6 @@ impl Scale {
             }
         }
     }
-}
-
-/// A size as a flag takes it.
-fn exact_size(bytes: u64) -> String {
-    let units = [("GiB", 1 << 30), ("MiB", 1 << 20)];
-    let unit = units.into_iter().find(|(_, size)| bytes.is_multiple_of(*size));
-    unit.map_or_else(
-        || bytes.to_string(),
-        |(name, size)| format!("{}{name}", bytes / size),
-    )
 }
 
 impl Scenario {

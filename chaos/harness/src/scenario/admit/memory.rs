@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use edges::units::seconds_text;
 use hosts::proc::memory::LimitedBy;
 use record::format;
 
@@ -99,10 +100,13 @@ impl Shortage {
             Source::System(LimitedBy::Machine) => format!("this machine has {limit}"),
             Source::System(LimitedBy::ControlGroup) => format!("its cgroup allows {limit}"),
             Source::System(LimitedBy::ResourceLimit) => format!("`ulimit` allows {limit}"),
-            Source::LongRun => format!("a run of {} or more gets {limit} by default", written(LONG_RUN)),
+            Source::LongRun => format!(
+                "a run of {} or more gets {limit} by default",
+                seconds_text(LONG_RUN.as_secs())
+            ),
             Source::Flag => format!("--max-memory allows {limit}"),
         };
-        let (length, needed) = (written(self.length), self.needed);
+        let (length, needed) = (seconds_text(self.length.as_secs()), self.needed);
         let why = format!(
             "a run of {length} needs {needed} for its history and the samples of its nodes, but {but}"
         );
@@ -119,15 +123,6 @@ impl Shortage {
             format!("try it although this process cannot get so much ({flag})")
         };
         (why, format!("{}, or {last}", ways.join(", ")))
-    }
-}
-
-/// A length as `--duration` takes it.
-fn written(length: Duration) -> String {
-    match length.as_secs() {
-        seconds if seconds.is_multiple_of(3600) && seconds > 0 => format!("{}h", seconds / 3600),
-        seconds if seconds.is_multiple_of(60) && seconds > 0 => format!("{}m", seconds / 60),
-        seconds => format!("{seconds}s"),
     }
 }
 
