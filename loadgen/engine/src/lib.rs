@@ -35,3 +35,5 @@ pub use recorder::gap::{GAP_MIN, GAPS_MAX};
 pub use recorder::latency_totals::LatencyTotals;
 pub use verdict::decision::{check_generator, set_verdict};
 pub use verdict::steadiness::window_medians;
+pub use workload::config::KEY_BYTES_MAX;
+pub use workload::names::KeyNames;

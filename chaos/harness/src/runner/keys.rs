@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use engine::KeyNames;
 use loadgen::{Answer, Client, WorkloadConfig};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -31,8 +32,8 @@ pub(super) struct Keys {
     count: Arc<AtomicU64>,
     /// The number of clients that write in sessions, each to a key of its own.
     sessions: u32,
-    /// The `key_size` of the load, or 0.
-    size: usize,
+    /// The `key_size` of the load.
+    size: Option<usize>,
     /// Key of the first and the last write.
     probe: String,
     /// Keys of all shards; empty in a store without any.
@@ -50,7 +51,7 @@ impl Keys {
         let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
         let mut keys = Keys::new(workload.shared_keys(), workload.sessions.value, own_prefix);
-        keys.size = workload.key_size.map_or(0, |size| size.value as usize);
+        keys.size = workload.key_size.map(|size| size.value as usize);
         let cluster = &run.scenario.cluster;
         if cluster.target.has_shards() {
             keys.shard_probes =
@@ -63,9 +64,10 @@ impl Keys {
     fn among_load(&self, probes: u64) -> Vec<String> {
         let mut load = WorkloadConfig::default();
         self.name(&mut load);
+        let names = KeyNames::new(&load.key_prefix, self.size, 0);
         let numbers = (0..probes).map(|probe| probe * self.count().max(probes) / probes);
         numbers
-            .map(|number| format!("{}-probe", self.of_load(&load.key_prefix, number)))
+            .map(|number| format!("{}-probe", names.name(number)))
             .collect()
     }
 
@@ -73,7 +75,7 @@ impl Keys {
         Keys {
             count: Arc::new(AtomicU64::new(count.into())),
             sessions,
-            size: 0,
+            size: None,
             shard_probes: Vec::new(),
             probe: match &own_prefix {
                 Some(prefix) => format!("{prefix}probe"),
@@ -81,12 +83,6 @@ impl Keys {
             },
             own_prefix,
         }
-    }
-
-    /// The key of the load with this number.
-    fn of_load(&self, prefix: &str, number: u64) -> String {
-        let digits = self.size.saturating_sub(prefix.len());
-        format!("{prefix}{number:0digits$}")
     }
 
     /// The number of keys of the load so far.
@@ -139,7 +135,8 @@ impl Keys {
                 "the client cannot delete keys; delete those that begin with `{prefix}`"
             ));
         }
-        let load = (0..self.count()).map(|number| self.of_load(prefix, number));
+        let names = KeyNames::new(prefix, self.size, 0);
+        let load = (0..self.count()).map(|number| names.name(number).to_string());
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let keys: Arc<[String]> = load
             .chain(sessions)

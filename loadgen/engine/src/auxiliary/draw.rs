@@ -5,8 +5,8 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-/// The longest key, prefix or bound of a range that the API allows.
-const KEY_BYTES_MAX: usize = 4096;
+use crate::KEY_BYTES_MAX;
+
 /// How many keys a client remembers.
 const SEEN_MAX: usize = 64;
 

@@ -9,7 +9,7 @@ use super::sizes::ValueSize;
 use super::text::CHECKSUM_DIGITS;
 
 /// Longest key that the generator makes. A store may have a lower limit.
-const KEY_BYTES_MAX: usize = 4096;
+pub const KEY_BYTES_MAX: usize = 4096;
 /// Largest value that the generator makes: each operation in flight has its own copy. A store may have a lower limit.
 pub(super) const VALUE_BYTES_MAX: usize = 64 << 20;
 /// Most records: beyond this, floating-point numbers cannot represent every key number.

@@ -10,11 +10,11 @@
 //! - A workload does not see answers: the caller provides the expected value of a compare-and-swap and the number of
 //!   known keys.
 
-mod config;
+pub(crate) mod config;
 mod inserts;
 mod keys;
 mod mix;
-mod names;
+pub(crate) mod names;
 mod plan;
 mod preset;
 mod random;

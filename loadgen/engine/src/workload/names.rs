@@ -7,8 +7,9 @@ use super::text::decimal;
 /// Most cached names, at about fifty bytes each.
 const CACHED_MAX: u64 = 1_000_000;
 
+/// The names of the keys of a load.
 #[derive(Debug)]
-pub(super) struct KeyNames {
+pub struct KeyNames {
     prefix: String,
     /// Minimum number of digits; shorter numbers get leading zeros.
     digits: usize,
@@ -16,8 +17,8 @@ pub(super) struct KeyNames {
 }
 
 impl KeyNames {
-    /// Names that start with `prefix`. A `key_size` must leave room for at least one digit.
-    pub(super) fn new(prefix: &str, key_size: Option<usize>, records: u64) -> KeyNames {
+    /// Names that start with `prefix`. A `key_size` must leave room for at least one digit. The first `records` are cached.
+    pub fn new(prefix: &str, key_size: Option<usize>, records: u64) -> KeyNames {
         let mut names = KeyNames {
             prefix: prefix.to_owned(),
             digits: key_size.map_or(1, |size| size.saturating_sub(prefix.len())),
@@ -29,7 +30,8 @@ impl KeyNames {
         names
     }
 
-    pub(super) fn name(&self, number: u64) -> Arc<str> {
+    /// The key with this number.
+    pub fn name(&self, number: u64) -> Arc<str> {
         let cached = usize::try_from(number).ok().and_then(|at| self.cached.get(at));
         cached.map_or_else(|| self.format_name(number), Arc::clone)
     }

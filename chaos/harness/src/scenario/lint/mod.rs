@@ -165,12 +165,13 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
         let note = "allowed: 16 to 1000000; a value contains its writer, which makes it unique";
         problems.push(Problem::error(workload.value_size.location(), message).note(note));
     }
+    let (shortest, longest) = (super::model::KEY_SIZE_MIN, engine::KEY_BYTES_MAX as u32);
     if let Some(size) = workload
         .key_size
-        .filter(|size| !(super::model::KEY_SIZE_MIN..=4096).contains(&size.value))
+        .filter(|size| !(shortest..=longest).contains(&size.value))
     {
         let message = format!("a key of {}", reports::count(size.value, "byte"));
-        let note = "allowed: 32 to 4096; leave out `key_size` for the shortest keys";
+        let note = format!("allowed: {shortest} to {longest}; leave out `key_size` for the shortest keys");
         problems.push(Problem::error(size.location(), message).note(note));
     }
     if let Some(rate) = &workload.rate {
