@@ -13,6 +13,8 @@
 mod attempts;
 mod clients;
 mod report;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,6 +25,7 @@ use record::Nanos;
 
 use self::attempts::{Failed, Written};
 pub(crate) use self::clients::{ProbeClients, Reply};
+use self::report::Shown;
 pub(crate) use self::report::{Miss, ProbeReport};
 use crate::analysis::Period;
 use crate::testbed::Testbed;
@@ -144,36 +147,47 @@ impl<C> Prober<C> {
         }
     }
 
-    /// Returns the number of nodes that were probed.
+    /// One round.
     async fn probe<T: Testbed>(
         &mut self,
         testbed: &mut T,
         nodes: &[usize],
         deadline: Duration,
-    ) -> Result<usize, Ended>
+    ) -> Result<Shown, Ended>
     where
         C: ProbeClients<T>,
     {
         use NodeService::{Leading, Session, Write};
         let (nodes, is_whole) = self.sound_nodes(testbed, nodes);
         if self.plan.services.is_empty() || nodes.is_empty() {
-            return Ok(0);
+            return Ok(Shown::default());
         }
+        let mut shown = Shown {
+            nodes: nodes.len(),
+            is_whole,
+            ..Shown::default()
+        };
         (self.deadline, self.recent) = (deadline, Vec::new());
         self.show(testbed, Write, None).await?;
         for service in self.plan.services.clone() {
             let at = match service {
+                // Each node serves one while it leads.
                 Session if self.plan.has(Leading) && is_whole => Vec::new(),
-                Session => vec![None],
-                Leading if !is_whole => Vec::new(),
-                Leading => Vec::from_iter(leaders(&nodes, testbed.monitor().leader()).map(Some)),
-                _ => nodes.iter().copied().map(Some).collect(),
+                Session => {
+                    self.show(testbed, Session, None).await?;
+                    shown.has_one_session = true;
+                    continue;
+                }
+                Leading if !is_whole => continue,
+                Leading => Vec::from_iter(leaders(&nodes, testbed.monitor().leader())),
+                _ => nodes.clone(),
             };
             for node in at {
-                self.show(testbed, service, node).await?;
+                self.show(testbed, service, Some(node)).await?;
             }
+            shown.by_each.push(service);
         }
-        Ok(nodes.len())
+        Ok(shown)
     }
 
     /// Those of `nodes` that owe their services, and whether all nodes of the cluster do. The report names what is left out.
@@ -242,7 +256,7 @@ impl<C> Prober<C> {
 impl<T: Testbed, C: ProbeClients<T>> Rounds<T> for Prober<C> {
     async fn round(&mut self, testbed: &mut T, nodes: &[usize], deadline: Duration) -> bool {
         let probed = self.probe(testbed, nodes, deadline).await;
-        self.report.earlier_rounds += usize::from(matches!(probed, Ok(1..)));
+        self.report.earlier_rounds += usize::from(probed.as_ref().is_ok_and(|shown| shown.nodes > 0));
         probed.is_ok()
     }
 }

@@ -17,9 +17,20 @@ pub(crate) struct ProbeReport {
     pub(super) earlier_rounds: usize,
     /// When the round after the last healing began.
     pub(crate) last_round_from: Option<Nanos>,
-    /// How many nodes that round has probed; absent unless it is complete.
-    pub(crate) last_round: Option<usize>,
+    /// Absent unless that round is complete.
+    pub(crate) last_round: Option<Shown>,
     pub(crate) miss: Option<Miss>,
+}
+
+/// What the nodes have shown in a complete round.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Shown {
+    pub(super) nodes: usize,
+    /// Whether no node was left out.
+    pub(super) is_whole: bool,
+    pub(super) by_each: Vec<NodeService>,
+    /// Whether only one node was asked for a session.
+    pub(super) has_one_session: bool,
 }
 
 /// A service that was not given.
@@ -92,21 +103,14 @@ impl ProbeReport {
     /// What the nodes have shown, and what they were not asked for: one statement each.
     pub(crate) fn statements(&self) -> Vec<String> {
         let mut statements = Vec::new();
-        if let Some(nodes @ 1..) = self.last_round {
-            let is_whole = self.skipped.is_empty();
-            let leads = is_whole && self.services.contains(&NodeService::Leading);
-            let shown = self.services.iter().filter(|service| match service {
-                NodeService::Session => leads,
-                NodeService::Leading => is_whole,
-                _ => true,
-            });
-            let nodes = if is_whole {
-                count_all(nodes, "node")
+        if let Some(shown) = self.last_round.as_ref().filter(|shown| shown.nodes > 0) {
+            let nodes = if shown.is_whole {
+                count_all(shown.nodes, "node")
             } else {
-                count(nodes, "node")
+                count(shown.nodes, "node")
             };
-            statements.push(format!("{nodes} showed {}", names(shown)));
-            if !leads && self.services.contains(&NodeService::Session) {
+            statements.push(format!("{nodes} showed {}", names(shown.by_each.iter())));
+            if shown.has_one_session {
                 statements.push("one node served a new session".to_owned());
             }
         }
