@@ -23,7 +23,7 @@ fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
     let scratch = Scratch::new();
     let file = scenario(
         &scratch,
-        "duration: 12s\nworkload: { rate: 100/s, clients: 32, arguments: varied, mix: { put: 45, get: 40, cas: 10, delete: 5 } }\nfaults:\n  \
+        "duration: 12s\nworkload: { rate: 100/s, clients: 32, key_size: 4096, arguments: varied, mix: { put: 45, get: 40, cas: 10, delete: 5 } }\nfaults:\n  \
          - kill: { target: leader, at: 1s, for: 1s }\n  \
          - partition: { shape: isolate, mode: drop, target: leader, at: 5s, for: 2s }\n  \
          - latency: { target: follower, delay: 40ms, at: 9s, for: 1s }\n",
@@ -64,6 +64,11 @@ fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
             .iter()
             .any(|event| event.node.as_deref() == Some("n2"))
     );
+    // Without its scenario, the folder does not say which store it is of, so revisions are not held to the rules of the reference store.
+    std::fs::remove_file(scratch.out().join("scenario.yaml")).unwrap();
+    let checked = chaos(&["check", &scratch.out().display().to_string()]).output();
+    let checked = crate::runs::printed(&checked.unwrap(), 0);
+    assert!(checked.contains("watches"), "{checked}");
     scratch.wait_until_gone();
 }
 
