@@ -9,11 +9,10 @@ use hosts::sockets::{Listener, listeners};
 use hosts::yaml::Spanned;
 use storefile::Placeholders;
 use storefile::model::{Exchange, Pattern};
-use tokio::time::timeout;
 
 use super::http::{self, Purpose};
 use super::{Launcher, parts};
-use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT};
+use crate::store::{ProbeConnection, Protocol};
 use crate::target::{Plan, Started};
 
 /// The time for one request or command of `ready`. An attempt that hangs is tried again.
@@ -45,10 +44,8 @@ impl Launcher {
             for (number, protocol) in probed {
                 let (name, port) = (ports[number].name, numbers[number]);
                 let address = format!("127.0.0.1:{port}");
-                let responds =
-                    async { timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, &address)).await };
                 // Another process may have taken the port.
-                if !listens(number) || !responds.await.is_ok_and(|opened| opened.is_ok()) {
+                if !listens(number) || !ProbeConnection::responds(protocol, &address).await {
                     return Err(format!(
                         "it does not respond at port {port}, which is `{{{name}.port}}`; {}",
                         describe_listeners(&found)

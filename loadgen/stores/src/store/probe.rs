@@ -1,7 +1,11 @@
 //! Requests without side effects, to find out whether and how fast a node responds.
 
+use std::time::Duration;
+
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use proto::raft::{GetClusterStatusRequest, PutRequest};
+use tokio::task::JoinSet;
+use tokio::time::{interval, timeout};
 use tonic::transport::{Channel, Endpoint};
 
 use super::http::Http;
@@ -9,6 +13,8 @@ use super::{Attempt, SAMPLE_TIMEOUT};
 
 /// Some stores refuse larger requests.
 const REQUEST_BYTES_MAX: usize = 500_000;
+/// How long a node that has been started may take for a response. That includes the delays of this program, which may be overloaded.
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How to probe a port of a node.
 #[derive(Debug, Clone, Copy)]
@@ -58,6 +64,23 @@ impl ProbeConnection {
         let mut connection = ProbeConnection(opened);
         connection.request(0).await?;
         Ok(connection)
+    }
+
+    /// Whether a node that has been started responds, even if slowly. While no connection has an outcome, further ones are opened beside
+    /// it, since a starting node may never serve one that it has accepted too early.
+    pub async fn responds(protocol: Protocol, address: &str) -> bool {
+        let (mut probes, mut turns) = (JoinSet::new(), interval(SAMPLE_TIMEOUT));
+        let first_outcome = async {
+            loop {
+                tokio::select! {
+                    Some(has_responded) = probes.join_next() => return matches!(has_responded, Ok(true)),
+                    _ = turns.tick() => {}
+                }
+                let address = address.to_owned();
+                probes.spawn(async move { ProbeConnection::open(protocol, &address).await.is_ok() });
+            }
+        };
+        timeout(FIRST_RESPONSE_TIMEOUT, first_outcome).await == Ok(true)
     }
 
     /// Sends at least `bytes`, in several requests if necessary, and waits for the responses.
@@ -119,6 +142,11 @@ pub fn channel(address: &str) -> Endpoint {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use std::future::pending;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use tokio::time::sleep;
+
     use super::*;
 
     /// Refuses long requests, as some stores do.
@@ -129,6 +157,31 @@ mod tests {
             let is_short = bytes <= REQUEST_BYTES_MAX;
             Box::pin(async move { is_short.then_some(()).ok_or("too long".to_owned()) })
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_node_has_started_and_a_silent_one_has_not() {
+        static HAS_ACCEPTED: AtomicBool = AtomicBool::new(false);
+        let slow = Protocol::Own(|_| {
+            pingable(async {
+                sleep(4 * SAMPLE_TIMEOUT).await;
+                Ok(Strict)
+            })
+        });
+        let forgets_its_first_connection = Protocol::Own(|_| {
+            pingable(async {
+                if !HAS_ACCEPTED.swap(true, Ordering::Relaxed) {
+                    pending::<()>().await;
+                }
+                Ok(Strict)
+            })
+        });
+        let silent = Protocol::Own(|_| pingable(pending::<Result<Strict, String>>()));
+        let refuses = Protocol::Own(|_| pingable(async { Err::<Strict, _>("refused".to_owned()) }));
+        assert!(ProbeConnection::responds(slow, "").await);
+        assert!(ProbeConnection::responds(forgets_its_first_connection, "").await);
+        assert!(!ProbeConnection::responds(silent, "").await);
+        assert!(!ProbeConnection::responds(refuses, "").await);
     }
 
     #[tokio::test]

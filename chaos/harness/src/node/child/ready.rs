@@ -3,11 +3,10 @@
 use hosts::sockets;
 use nix::sys::signal::Signal;
 use stores::target::{Attempts, Started};
-use tokio::time::timeout;
 
 use super::ChildNode;
 use crate::node::{Node, NodeError};
-use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT};
+use crate::store::{ProbeConnection, Protocol};
 
 impl ChildNode {
     /// See [`Node::ready`].
@@ -89,8 +88,7 @@ impl ChildNode {
     async fn is_responding(&self) -> bool {
         for (port, protocol) in self.probed_ports() {
             let address = format!("127.0.0.1:{port}");
-            let opened = timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, &address));
-            let has_responded = opened.await.is_ok_and(|connection| connection.is_ok());
+            let has_responded = ProbeConnection::responds(protocol, &address).await;
             let is_port = |listener: &sockets::Listener| !listener.is_udp && listener.address.port() == port;
             if !has_responded || !sockets::listeners(&self.pid.processes()).iter().any(is_port) {
                 return false;
