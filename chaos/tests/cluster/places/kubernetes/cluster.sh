@@ -7,6 +7,9 @@
 # nftables, openssl). And in /usr/lib/cni the plugins of Debian's containernetworking-plugins.
 set -eu
 [ $$ = 1 ] || { echo "error: start this with \`unshare --net --mount --uts --ipc --pid --fork --mount-proc\`" >&2; exit 2; }
+for program in kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl coredns containerd crun etcd busybox nft openssl; do
+    command -v "$program" >/dev/null || { echo "error: $program is not in PATH; \`.ci/soak kubernetes\` installs it" >&2; exit 2; }
+done
 here=$(cd "$(dirname "$0")" && pwd)
 lab=$1
 programs=$2
