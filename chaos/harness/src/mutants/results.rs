@@ -108,6 +108,9 @@ impl LevelScore {
         if !short.is_empty() {
             let _ = writeln!(text, "Fewer runs, because time ran out: {}.", short.join(", "));
         }
+        if self.controls == 0 {
+            return text;
+        }
         let _ = writeln!(
             text,
             "False alarms: {} in {} of {} without a bug; {} inconclusive.",
