@@ -32,11 +32,9 @@ const POWER_LOSS_ALL: &str = "  - power-loss: { target: all, at: 1500ms, for: 30
 fn acknowledging_writes_in_the_page_cache_is_caught_by_power_loss() {
     let mutant = ["--node-arg=--mutant=M31"];
     let killed = Scratch::new();
-    assert_eq!(
-        run(&killed, "9s", KILL_ALL, &mutant),
-        Some(0),
-        "the page cache outlives the process"
-    );
+    // The page cache outlives the process.
+    killed.pass_in_time(&scenario("9s", KILL_ALL), &mutant);
+    killed.wait_until_gone();
     let power_lost = Scratch::new();
     assert_eq!(run(&power_lost, "9s", POWER_LOSS_ALL, &mutant), Some(1));
     assert_eq!(power_lost.verdict().outcome, Outcome::Violation);
