@@ -8,6 +8,8 @@ use storefile::StoreFile;
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos/docs/store-file.md");
 /// The rest of the page is generated.
 const MARK: &str = "<!-- Generated: edit the doc comments in loadgen/storefile/src/model, and run `UPDATE_GOLDEN=1 cargo test -p storefile`. -->\n";
+/// The definition that scenarios have too. Their reference has its table.
+const DESCRIBED_ELSEWHERE: &str = "IsolationModel";
 
 /// The elements of an array; none if it is absent.
 fn elements(array: &Value) -> &[Value] {
@@ -25,6 +27,9 @@ fn description(schema: &Value) -> String {
 fn type_name(schema: &Value, mentioned: &mut Vec<String>) -> String {
     if let Some(reference) = schema["$ref"].as_str().or(schema["allOf"][0]["$ref"].as_str()) {
         let name = reference.trim_start_matches("#/definitions/").to_owned();
+        if name == DESCRIBED_ELSEWHERE {
+            return "[isolation model](scenario-reference.md#isolation-model)".to_owned();
+        }
         let link = format!("[{name}](#{})", name.to_lowercase());
         if !mentioned.contains(&name) {
             mentioned.push(name);
@@ -87,7 +92,7 @@ fn the_manual_describes_every_field() {
         page += &section(&name, &schema["definitions"][&name], &mut mentioned);
         described += 1;
     }
-    assert_eq!(described, schema["definitions"].as_object().unwrap().len());
+    assert_eq!(described + 1, schema["definitions"].as_object().unwrap().len());
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(PAGE, &page).unwrap();
     } else {
