@@ -13,7 +13,7 @@
 //! randomness. A page is complete without its script, and the script contains no text from a record.
 //!
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; `.github/UPGRADING-RUST.md` lists their successors.
+//! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
 
 pub mod cli;
 mod colour;
