@@ -34,6 +34,8 @@ pub(crate) struct Tolerance {
     pub(crate) failover_time: Option<Duration>,
     /// Whether the store's failover time tells which delays are harmless.
     pub(crate) survives_delays: bool,
+    /// Whether a node keeps up although its syncs are slow. One that syncs each write by itself falls behind without bound.
+    pub(crate) survives_slow_disks: bool,
     /// How long all nodes have to be available before the store has to withstand the loss of one; absent if any majority serves.
     pub(crate) settle_time: Option<Duration>,
 }
@@ -263,8 +265,9 @@ impl Tolerance {
         } else {
             harmless.min(HARMLESS_DELAY_MAX)
         };
+        let keeps_up = self.survives_slow_disks || !matches!(fault, Fault::Disk(_));
         match (fault.delay(), impact) {
-            (Some(delay), _) if delayed + delay <= harmless => Impact::None,
+            (Some(delay), _) if keeps_up && delayed + delay <= harmless => Impact::None,
             (Some(_), Impact::None | Impact::Targets) => Impact::TargetsOrLeader,
             (_, impact) => impact,
         }

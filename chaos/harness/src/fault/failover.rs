@@ -62,6 +62,7 @@ mod tests {
             is_reference: false,
             failover_time: Some(Duration::from_secs(1)),
             survives_delays: true,
+            survives_slow_disks: true,
             settle_time,
         });
         let covers = |(second, out): &(u64, &'static str)| {

@@ -83,6 +83,14 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         // No background is drawn.
         refuses: |_, _| false,
     },
+    Exclusion {
+        what: "slow disks throughout a run",
+        why: "the store file does not say `survives_slow_disks`",
+        concerns: Capability::SlowSyncs,
+        applies: |limits| limits.store.survives_delays && limits.spares_disks(),
+        // They are left out of the background.
+        refuses: |_, _| false,
+    },
 ];
 
 /// Whether a step hits only the node that may be damaged.

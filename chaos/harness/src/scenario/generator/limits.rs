@@ -45,6 +45,11 @@ impl Limits<'_> {
         self.generator.version() == 1
     }
 
+    /// Whether no disk is slow throughout the run. Version 1 keeps its draws.
+    pub(super) fn spares_disks(&self) -> bool {
+        !self.store.survives_slow_disks && self.generator.version() > 1
+    }
+
     fn offers(&self, capability: Capability) -> bool {
         let is_possible = match capability {
             Capability::Transfers => self.nodes() > 1,

@@ -32,6 +32,7 @@ use self::limits::Limits;
 use super::admit::Site;
 use super::locks::Locks;
 use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store, Transactions};
+use crate::fault::Fault;
 use crate::fault::episode::{Episode, Step};
 use crate::store::Capability;
 
@@ -420,7 +421,10 @@ impl<'a> Swarm<'a> {
         let backgrounds = dealt
             .into_iter()
             .filter_map(|one| one.decide(rng).read::<Background>().ok());
-        let mut steps = backgrounds.map(|background| background.steps);
+        let mut steps = backgrounds.map(|Background { mut steps }| {
+            steps.retain(|step| !(self.limits.spares_disks() && matches!(step.kind, Fault::Disk(_))));
+            steps
+        });
         steps
             .find(|steps| self.limits.allow(episode, steps))
             .unwrap_or_default()

@@ -450,7 +450,7 @@ fn a_trickle_of_writes_is_no_service() {
 
 #[test]
 fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
-    let outage = |delays: &[&str]| {
+    let outage_in = |store: &str, delays: &[&str]| {
         let slow = |fault: &&str| {
             let (window, mut planned) = kill(&["n1", "n2", "n3"], SECOND, 19 * SECOND);
             planned.kind = action(fault);
@@ -460,13 +460,21 @@ fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
         let record = busy(&faults, |f, _, at| {
             fails_if(f == Function::Write && (5..9).contains(&at))
         });
-        !violated(&scenario("failover_time: 1s"), record).is_empty()
+        let mut scenario = scenario("failover_time: 1s");
+        scenario.cluster.target.value = crate::store::Store::built_in(store).unwrap();
+        !violated(&scenario, record).is_empty()
     };
+    let outage = |delays: &[&str]| outage_in("raft", delays);
     let (disks, links) = (
         "disk: { target: all, effect: slow, delay: 150ms",
         "latency: { target: all, delay: 150ms",
     );
     assert!(outage(&[disks]) && outage(&[links]) && !outage(&[disks, links]));
+    // NATS and Galera sync each write by itself.
+    for (store, has_group_commit) in [("etcd", true), ("nats", false), ("galera", false)] {
+        assert_eq!(outage_in(store, &[disks]), has_group_commit, "{store}");
+        assert!(outage_in(store, &[links]), "{store}");
+    }
 }
 
 #[test]
