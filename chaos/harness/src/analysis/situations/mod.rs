@@ -86,6 +86,9 @@ pub(crate) struct Situation {
     count: fn(&RunTimeline<'_>) -> usize,
 }
 
+/// The name of the situation in which all nodes are down.
+pub(crate) const TOTAL_OUTAGE: &str = "all_down_with_writes_in_flight";
+
 /// All situations.
 pub(crate) const SITUATIONS: &[Situation] = &[
     Situation {
@@ -137,7 +140,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         count: crashes_after_acknowledgements,
     },
     Situation {
-        name: "all_down_with_writes_in_flight",
+        name: TOTAL_OUTAGE,
         about: "all nodes were down at once, with writes in flight",
         needs_leader: false,
         nodes_min: 1,
