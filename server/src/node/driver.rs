@@ -18,6 +18,7 @@ use super::leaderless::Leaderless;
 use super::quarantine::Evidence;
 use super::requests::{Answer, ClientRequest, Clients, Failure, Found, Read, ReadRequest, ResultValue};
 use super::roles::Roles;
+use super::scans::{SCAN_TIME_PER_TURN, Scans};
 use super::snapshots::SnapshotManager;
 use super::ticks::Ticks;
 use crate::clock::Clock;
@@ -61,6 +62,7 @@ pub(crate) struct Driver {
     /// The last protocol violation of each peer, so that it is logged once.
     pub(super) violations: BTreeMap<NodeId, Violation>,
     pub(super) leaderless: Leaderless,
+    scans: Scans,
     /// Whether the disk was full at the last tick.
     disk_was_full: bool,
     /// The number of syncs of the log at the last tick.
@@ -81,6 +83,7 @@ impl Driver {
             answers: BTreeMap::new(),
             violations: BTreeMap::new(),
             leaderless: Leaderless::default(),
+            scans: Scans::default(),
             disk_was_full: false,
             syncs_seen: 0,
             started_at: Instant::now(),
@@ -102,7 +105,13 @@ impl Driver {
         let mut ticks = Ticks::new(self.parts.clock.clone());
         let (mut links, mut requests) = (Vec::new(), Vec::new());
         loop {
-            let turn_by = self.replica.next_turn_at().map(|by| self.started_at + by);
+            let turn_by = if self.scans.is_empty() {
+                self.replica.next_turn_at().map(|by| self.started_at + by)
+            } else {
+                // The next turn is overdue, but timers and sockets come first.
+                tokio::task::yield_now().await;
+                Some(self.started_at)
+            };
             let is_tick = self.parts.inbox.wait(&mut ticks, turn_by).await;
             self.replica.set_time(Clocks {
                 monotonic: self.started_at.elapsed(),
@@ -126,6 +135,7 @@ impl Driver {
             requests.drain(..).for_each(|request| self.on_request(request));
             self.poll_snapshots();
             self.apply_effects(effects);
+            self.serve_scans();
             if self.replica.may_stop() {
                 return Ok(());
             }
@@ -196,11 +206,11 @@ impl Driver {
                 let found = self.replica.read(
                     read,
                     terms,
-                    |read, store| read.query.run(store),
+                    |read, store| read.query.run_unless_scan(store),
                     || clock_ms(clock),
                 );
                 if let Some((read, found, consistency)) = found {
-                    self.answer_read(read, found, consistency);
+                    self.answer_or_queue(read, found, consistency);
                 }
             }
             ClientRequest::Events {
@@ -265,8 +275,8 @@ impl Driver {
             });
         }
         for read in effects.ready_reads.drain(..) {
-            let found = read.query.run(self.replica.store());
-            self.answer_read(read, found, Consistency::Linearizable);
+            let found = read.query.run_unless_scan(self.replica.store());
+            self.answer_or_queue(read, found, Consistency::Linearizable);
         }
         for (read, refusal) in effects.failed_reads.drain(..) {
             read.reply.send(Err(self.failure(refusal)));
@@ -274,6 +284,25 @@ impl Driver {
         for (reply, outcome) in effects.admin.drain(..) {
             let _ = reply.send(self.outcome(outcome));
         }
+    }
+
+    fn answer_or_queue(&mut self, read: ReadRequest, found: Option<Read>, consistency: Consistency) {
+        match found {
+            Some(found) => self.answer_read(read, found, consistency),
+            None => self.scans.push(read, consistency),
+        }
+    }
+
+    fn serve_scans(&mut self) {
+        if self.scans.is_empty() {
+            return;
+        }
+        let mut scans = std::mem::take(&mut self.scans);
+        scans.serve(SCAN_TIME_PER_TURN, |scan, consistency| {
+            let found = scan.query.run(self.replica.store());
+            self.answer_read(scan, found, consistency);
+        });
+        self.scans = scans;
     }
 
     fn answer_read(&self, read: ReadRequest, found: Read, consistency: Consistency) {
@@ -333,6 +362,8 @@ impl Driver {
 
     /// Rejects requests that were still queued at shutdown: none was executed.
     fn reject_queued(&mut self) {
+        self.scans
+            .serve(Duration::MAX, |scan, _| scan.reply.send(Err(Failure::Stopping)));
         self.parts.inbox.close_requests().for_each(reject);
         for control in self.parts.inbox.close_control() {
             // Dropping the other replies has the same effect.

@@ -16,6 +16,7 @@ mod links;
 mod quarantine;
 mod requests;
 mod roles;
+mod scans;
 mod snapshots;
 mod status;
 mod ticks;

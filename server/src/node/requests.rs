@@ -116,6 +116,11 @@ impl Query {
             } => Read::Range(store.scan(start, end.as_deref(), *keys_max, *bytes_max)),
         }
     }
+
+    /// Like [`Query::run`], but `None` for a scan, which waits for its turn.
+    pub(super) fn run_unless_scan(&self, store: &Store) -> Option<Read> {
+        matches!(self, Query::Key(_)).then(|| self.run(store))
+    }
 }
 
 /// Delivers the result of a request.
