@@ -189,12 +189,15 @@ pub fn secrets_in_line(line: &str) -> Vec<&str> {
 pub fn mask_yaml_line(line: &str) -> String {
     let values = secrets_in_line(line)
         .into_iter()
-        .map(|value| value.split([',', '}']).next().unwrap_or(value).trim_end());
+        // In a list of arguments, a secret is the entry after its flag.
+        .map(|value| value.strip_prefix(',').map_or(value, str::trim_start))
+        .filter(|value| !is_placeholder(value.trim_start_matches(QUOTES)))
+        .map(|value| yaml_scalar(line, value));
     let logins = line
         .split([' ', '\'', '"'])
         .filter(|word| word.contains("://"))
         .filter_map(secret_of_login);
-    let secrets = values.chain(logins).filter(|secret| !secret.contains(['{', '[']));
+    let secrets = values.chain(logins.filter(|secret| !is_placeholder(secret)));
     let ranges = Vec::from_iter(secrets.map(|secret| {
         let start = secret.as_ptr().addr() - line.as_ptr().addr();
         start..start + secret.len()
@@ -207,6 +210,42 @@ pub fn mask_yaml_line(line: &str) -> String {
         }
     };
     line.char_indices().map(shown).collect()
+}
+
+/// The scalar that begins with `value`, a slice of `line`. It is empty for a map that names its own secrets.
+fn yaml_scalar<'a>(line: &'a str, value: &'a str) -> &'a str {
+    let (before, rest) = line.split_at(value.as_ptr().addr() - line.as_ptr().addr());
+    if before.ends_with(QUOTES) {
+        // A doubled quote does not end the text.
+        return if rest[value.len()..].starts_with("''") {
+            rest
+        } else {
+            value
+        };
+    }
+    if value.starts_with(['{', '[']) {
+        let names_secrets =
+            value.starts_with('{') && value.contains(": ") && !secrets_in_line(value).is_empty();
+        return if names_secrets { &value[..0] } else { value };
+    }
+    if !before.contains(['{', '[']) || value.starts_with(QUOTES) {
+        return value;
+    }
+    let entry = value.split(", ").next().unwrap_or(value);
+    entry.trim_end_matches(['}', ']', ' '])
+}
+
+/// Whether a value begins with a placeholder, as in `{with.password}` or `Bearer {env.TOKEN}`.
+fn is_placeholder(value: &str) -> bool {
+    let mut schemes = ["Bearer ", "Basic ", "Token "].into_iter();
+    let value = schemes
+        .find_map(|scheme| value.strip_prefix(scheme))
+        .unwrap_or(value);
+    let braces = value.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+    braces.is_some_and(|(name, after)| {
+        let is_whole = after.is_empty() || after.starts_with(['\'', '"', ',', ' ', ']', '}']);
+        is_whole && !name.is_empty() && name.chars().all(is_in_name)
+    })
 }
 
 /// The secret value at the start of `text`. It ends only where another parameter begins.
@@ -247,6 +286,26 @@ mod tests {
             (
                 "with: { api_key: wörd, nodes: 0 }",
                 "with: { api_key: ****, nodes: 0 }",
+            ),
+            (
+                "with: { password: 'a, b}', x: 0 }",
+                "with: { password: '*****', x: 0 }",
+            ),
+            ("with: { password: a[b }", "with: { password: *** }"),
+            ("password: a, {b}c", "password: *******"),
+            ("password: {a}b", "password: ****"),
+            ("password: 'it''s'", "password: '******"),
+            ("auth: { user: a, password: b }", "auth: { user: a, password: * }"),
+            (
+                "command: ['--password={with.pw}', a]",
+                "command: ['--password={with.pw}', a]",
+            ),
+            ("token: [abc, def]", "token: **********"),
+            ("password: '{x}!y'", "password: '*****'"),
+            ("command: [a, --password, word]", "command: [a, --password, ****]"),
+            (
+                "command: [--token, '{token}', a]",
+                "command: [--token, '{token}', a]",
             ),
             ("taget: raft://word@a:1", "taget: raft://****@a:1"),
             (

@@ -7,6 +7,8 @@ use std::fmt::Write as _;
 /// CI servers obey these anywhere in a line of a job's output: GitHub, Azure and TeamCity.
 const CI_COMMANDS: [&str; 3] = ["##[", "##vso[", "##teamcity["];
 
+const CONTROL_SEQUENCE: &str = "\u{1b}[";
+
 /// Whether a character controls a terminal, breaks a line, changes the writing direction, has no width, or is not allowed in XML.
 fn is_hidden(c: char) -> bool {
     c.is_control()
@@ -69,11 +71,24 @@ pub fn for_terminal(text: &str, colours: Colours) -> String {
 }
 
 fn is_colour(text: &str) -> bool {
-    let parameters = text.strip_prefix("\u{1b}[");
-    parameters.is_some_and(|rest| {
-        rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
-            .starts_with('m')
-    })
+    text.strip_prefix(CONTROL_SEQUENCE)
+        .is_some_and(|rest| after_parameters(rest).starts_with('m'))
+}
+
+fn after_parameters(sequence: &str) -> &str {
+    sequence.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
+}
+
+/// The text without the control sequences that set colours, move the cursor or erase.
+pub fn without_colours(text: &str) -> String {
+    let mut parts = text.split(CONTROL_SEQUENCE);
+    let first = parts.next();
+    let rest = parts.map(|part| {
+        after_parameters(part.trim_start_matches('?'))
+            .strip_prefix(|c: char| c.is_ascii_alphabetic())
+            .unwrap_or(part)
+    });
+    first.into_iter().chain(rest).collect()
 }
 
 /// Whether the text is a GitHub workflow command, such as `::error::text`. An IPv6 address has `::` only once.

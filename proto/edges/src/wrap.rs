@@ -1,5 +1,7 @@
 //! Breaks the lines of a message or a summary between words, so that a terminal does not break them inside one.
 
+use crate::text::without_colours;
+
 /// The labels of lines with a command, which has to stay one line to be copied.
 const COMMAND_LABELS: [&str; 6] = ["rerun:", "resume:", "replay:", "shrink:", "next:", "load:"];
 /// A line that has one of these is part of an excerpt of a file.
@@ -72,14 +74,6 @@ fn words(mut rest: &str, room: usize) -> impl Iterator<Item = &str> {
 
 fn columns(text: &str) -> usize {
     without_colours(text).chars().count()
-}
-
-fn without_colours(text: &str) -> String {
-    let mut pieces = text.split("\u{1b}[");
-    let first = pieces.next().unwrap_or_default().to_owned();
-    pieces.fold(first, |plain, piece| {
-        plain + piece.split_once('m').map_or(piece, |(_, rest)| rest)
-    })
 }
 
 #[cfg(test)]

@@ -1,23 +1,43 @@
 //! Suggestions after a failed run.
 
-use std::path::Path;
-
+use edges::secrets::{mask_options, mask_setting};
 use reports::record::Outcome;
 
+use super::run::RunArgs;
 use crate::runner::Finished;
+use crate::scenario::Scenario;
 
-/// Commands and files for further analysis, one per line. Empty for a run that found nothing. `on` is the file given with `--on`.
-pub(super) fn describe(finished: &Finished, on: Option<&Path>) -> String {
+/// The flags that `replay` and `shrink` need beside the run folder, with `***` for what the user has to fill in.
+fn unrecorded_flags(arguments: &RunArgs, scenario: &Scenario) -> Vec<String> {
+    let mut flags = Vec::new();
+    // Without the user's own file, these commands would ask whether to trust the copy in the directory.
+    if let Some(file) = &arguments.on {
+        flags.extend(["--on".to_owned(), file.display().to_string()]);
+    }
+    for (name, value) in scenario.cluster.settings() {
+        let shown = mask_setting(&name, &value);
+        if shown != value {
+            flags.extend(["--with".to_owned(), format!("{name}={shown}")]);
+        }
+    }
+    let shown = mask_options(&arguments.node_arguments);
+    if shown != arguments.node_arguments {
+        flags.extend(shown.iter().map(|argument| format!("--node-arg={argument}")));
+    }
+    flags
+}
+
+/// Commands and files for further analysis, one per line. Empty for a run that found nothing.
+pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scenario) -> String {
     if !matches!(finished.verdict().outcome, Outcome::Violation | Outcome::Liveness) {
         return String::new();
     }
     let path = finished.folder.path().display().to_string();
-    // Without the user's own file, these commands would ask whether to trust the copy in the directory.
-    let on = on.map(|file| file.display().to_string());
-    let on: Vec<&str> = on.iter().flat_map(|file| ["--on", file]).collect();
+    let flags = unrecorded_flags(arguments, scenario);
+    let flags = Vec::from_iter(flags.iter().map(String::as_str));
     let command = |words: &[&str]| {
         let program = super::program();
-        let words = [&[program.as_str()], words, &on].concat();
+        let words = [&[program.as_str()], words, &flags].concat();
         let words = words.into_iter().map(str::to_owned).collect();
         reports::shell_command(&super::planted::with_variable(words))
     };
@@ -46,4 +66,28 @@ pub(super) fn describe(finished: &Finished, on: Option<&Path>) -> String {
     ];
     let lines = lines.map(|(what, how)| format!("  {what}\n    {how}\n"));
     format!("next steps\n{}", lines.concat())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::super::recorded_run::plain_arguments;
+    use super::*;
+
+    #[test]
+    fn the_hints_name_the_secrets_that_the_record_lacks() {
+        let text = "{ name: a, duration: 5s, cluster: { with: { password: word, save: 1 } } }";
+        let (mut arguments, scenario) = (plain_arguments(), Scenario::unchecked(text).unwrap());
+        arguments.node_arguments = vec!["--verbose".to_owned()];
+        assert_eq!(
+            unrecorded_flags(&arguments, &scenario),
+            ["--with", "password=***"]
+        );
+        arguments.node_arguments.push("--token=word".to_owned());
+        assert_eq!(
+            unrecorded_flags(&arguments, &scenario)[2..],
+            ["--node-arg=--verbose", "--node-arg=--token=***"]
+        );
+    }
 }

@@ -70,6 +70,9 @@ impl SecretArgs {
             .iter()
             .find(|(name, value)| mask_setting(name, value) == *value)
         {
+            Some((name, value)) if value.contains(MASK) => Err(format!(
+                "error: `--with {name}` has {MASK} in it; put the password or token of the run in its place"
+            )),
             Some((name, _)) => Err(format!(
                 "error: `{name}` is no password or token, so the record has it; to change it, use `chaos run` with the {SCENARIO_FILE} of the run"
             )),
@@ -114,6 +117,15 @@ impl RecordedRun {
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let mut arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
+        if secrets
+            .node_arguments
+            .iter()
+            .any(|argument| argument.contains(MASK))
+        {
+            return Err(refuse(&format!(
+                "--node-arg has {MASK} in it; put the password or token of the run in its place"
+            )));
+        }
         if mask_options(secrets.node_arguments) == arguments.node_arguments {
             arguments.node_arguments = secrets.node_arguments.to_vec();
         } else if !secrets.node_arguments.is_empty() {

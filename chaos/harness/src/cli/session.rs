@@ -217,7 +217,7 @@ impl<'a> Session<'a> {
         let started = Instant::now();
         let (command, finished) = self.execute(selected, &folder, seed, name).await;
         let (mut verdict, printed) = match &finished {
-            Ok(finished) => (finished.verdict().clone(), self.print_result(finished)),
+            Ok(finished) => (finished.verdict().clone(), self.print_result(finished, selected)),
             Err(error) => {
                 let verdict = error_verdict(&**error);
                 print_stderr(&format!("error: {}", verdict.reason));
@@ -294,7 +294,7 @@ impl<'a> Session<'a> {
     }
 
     /// Prints the result; passes in a suite take only one line, unless all details are wanted.
-    fn print_result(&self, finished: &Finished) -> Result<(), Box<dyn Error>> {
+    fn print_result(&self, finished: &Finished, selected: &SelectedScenario) -> Result<(), Box<dyn Error>> {
         if self.arguments.gallery {
             return Ok(());
         }
@@ -312,7 +312,7 @@ impl<'a> Session<'a> {
             }
             _ => {
                 self.run_summary(&judged, &report)
-                    + &next_steps::describe(finished, self.arguments.on.as_deref())
+                    + &next_steps::describe(finished, self.arguments, &selected.scenario)
             }
         });
         Ok(())

@@ -72,6 +72,11 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
             &[2],
             "no password or token",
         ),
+        (
+            "replay given --trust --with password=***".to_owned(),
+            &[2],
+            "in its place",
+        ),
         (format!("replay given --trust {with} --out again"), ran, "again"),
         (
             format!("run {plain} {target} {with}-too --out refused"),

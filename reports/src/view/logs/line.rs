@@ -1,6 +1,7 @@
 //! A line of a log as a page shows it: short, without colours, and without what looks like a secret.
 
 use edges::secrets::{mask_argument, replaced, secrets_in_line};
+use edges::text::without_colours;
 
 /// The rest of a line is not looked at.
 pub(super) const BYTES_MAX: usize = 4096;
@@ -19,16 +20,6 @@ pub(super) fn shown(bytes: &[u8]) -> String {
         }
     });
     crate::view::beginning(&words.collect::<String>(), CHARS_MAX)
-}
-
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\u{1b}[");
-    let first = parts.next();
-    let rest = parts.map(|part| {
-        let after = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        after.strip_prefix('m').unwrap_or(part)
-    });
-    first.into_iter().chain(rest).collect()
 }
 
 #[cfg(test)]

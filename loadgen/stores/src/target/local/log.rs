@@ -8,6 +8,8 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
+use edges::text::without_colours;
+
 /// How many bytes are read from each end of a long log.
 const PART_BYTES: u64 = 256 << 10;
 /// A log of at most so many lines is shown whole.
@@ -200,16 +202,6 @@ fn both_ends(path: &Path, from: u64) -> io::Result<Vec<u8>> {
     }
     file.take(PART_BYTES).read_to_end(&mut bytes)?;
     Ok(bytes)
-}
-
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\u{1b}[");
-    let first = parts.next().unwrap_or_default();
-    let rest = parts.map(|part| {
-        part.split_once(char::is_alphabetic)
-            .map_or(part, |(_, text)| text)
-    });
-    std::iter::once(first).chain(rest).collect()
 }
 
 /// A line of JSON as `level: message: error: name=value`, and any other as it is.
