@@ -159,7 +159,9 @@ impl Scenario {
         let schema = SchemaSettings::draft07()
             .into_generator()
             .into_root_schema_for::<Scenario>();
-        schema.to_value()
+        let mut schema = schema.to_value();
+        schema["patternProperties"] = serde_json::json!({ "^x-": {} });
+        schema
     }
 
     /// The warnings about this scenario; show them with [`Problem::render`].

@@ -13,7 +13,9 @@ const HERE: &str = "{here}";
 /// The files and directories that exist and that these top-level fields name, by their paths from `{here}`; all fields if `fields` is
 /// empty. The empty path stands for `{here}` itself.
 pub(crate) fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) -> BTreeSet<PathBuf> {
-    let document: Value = serde_yaml::from_str(&file.text).unwrap_or_default();
+    let mut document: Value = serde_yaml::from_str(&file.text).unwrap_or_default();
+    // A top-level `<<` may bring whole fields. The file has been parsed, so its merges are valid.
+    let _ = document.apply_merge();
     let mut values: Vec<&Value> = match fields {
         [] => vec![&document],
         fields => fields.iter().map(|field| &document[*field]).collect(),

@@ -55,6 +55,15 @@ impl Store {
                 copy: None,
             }));
         }
+        if let Some((scheme, _)) = word
+            .split_once("://")
+            .filter(|(scheme, _)| Store::names().contains(scheme))
+        {
+            return Err(format!(
+                "`chaos` starts the nodes itself, and takes no address: write `{scheme}`. For a cluster that is already running, add \
+                 `--on FILE`; see chaos/docs/external-clusters.md"
+            ));
+        }
         let file = format!("{word}.yaml");
         let meant = Some(file.as_str()).filter(|file| Path::new(file).is_file());
         let meant = meant.or_else(|| nearest(word, Store::names()));

@@ -25,7 +25,7 @@ macro_rules! string_schemas {
 string_schemas! {
     Span, r"^(\s*[0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|sec|m|min|h|d))+$", "A duration such as 30s, 500ms or 2m.";
     Time, r"^((\s*[0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|sec|m|min|h|d))+|\s*[0-9]+(\.[0-9]+)?\s*T)$", "A duration such as 300ms, or a multiple of the failover time such as 1.5T.";
-    Rate, r"^\s*[0-9]+(\.[0-9]+)?\s*/s$", "Operations per second, such as 400/s.";
+    Rate, r"^\s*[0-9]+(\.[0-9]+)?(\s*|[kKmM])/s$", "Operations per second, such as 400/s or 2k/s.";
     Jump, r"^\s*[+-]?(\s*[0-9]+(\.[0-9]+)?\s*(ns|us|ms|s|sec|m|min|h|d))+$", "Offset added to a clock, such as 5s for forward or -5s for back.";
     Drift, r"^\s*[+-]?[0-9]+(\.[0-9]+)?\s*%$", "Change of a clock's speed, such as 20% for faster or -20% for slower.";
     Share, r"^\s*[0-9]+\s*%$", "A percentage, such as 75%.";

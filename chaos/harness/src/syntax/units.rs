@@ -127,7 +127,13 @@ impl FromStr for Rate {
     fn from_str(text: &str) -> Result<Self, String> {
         match number_and_unit(text) {
             Some((number, "/s")) => Ok(Rate(number)),
-            _ => Err(not_in_form(text, RATE_FORM)),
+            _ => {
+                let count = text.trim().strip_suffix("/s");
+                let thousandths = count.and_then(|count| units::count_in_parts(count, 1000).ok());
+                thousandths
+                    .map(|thousandths| Rate(thousandths as f64 / 1000.0))
+                    .ok_or_else(|| not_in_form(text, RATE_FORM))
+            }
         }
     }
 }

@@ -1,5 +1,6 @@
 //! YAML files that people write: values that know their location, and mistakes shown with their line and what is allowed.
 
+mod extensions;
 mod location;
 mod nearest;
 mod parse;

@@ -1,5 +1,6 @@
 //! Reads and parses YAML. Parsing stops at the first mistake.
 
+use std::borrow::Cow;
 use std::io;
 use std::path::Path;
 
@@ -7,6 +8,7 @@ use record::text_file;
 use serde::de::DeserializeOwned;
 use serde_saphyr::Error as YamlError;
 
+use super::extensions::{self, WithoutExtensions};
 use super::shape::{ErrorOf, wrong_shape};
 use super::unknown_word::unknown_word;
 use super::{Location, Problem};
@@ -25,17 +27,82 @@ pub fn read_yaml<T, E>(path: &Path, parse: impl Fn(&str) -> Result<T, E>) -> io:
 
 /// Parses YAML of any type. Only its syntax and types are checked.
 pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    let parse = |text: &str| {
-        let options = serde_saphyr::options! { with_snippet: false };
-        serde_saphyr::from_str_with_options::<T>(text, options).map_err(Box::new)
-    };
-    parse(text).map_err(|error| {
-        if is_empty(text) {
-            return Problem::error(None, "the file is empty, or has only comments")
-                .note("write its fields as `field: value`, one in a line");
+    let mut text = Cow::Borrowed(text);
+    loop {
+        let error = match parse_file(&text) {
+            Ok(parsed) => return Ok(parsed),
+            Err(error) => error,
+        };
+        if is_empty(&text) {
+            return Err(Problem::error(None, "the file is empty, or has only comments")
+                .note("write its fields as `field: value`, one in a line"));
         }
-        problem(&error, text, &|text| parse(text).err())
+        let place = error.location().and_then(Location::of);
+        let heading = place.map_or("", |place| line_of(place, &text).trim_start());
+        let is_missed = |rest: &str| {
+            is_empty(rest) || parse_file::<T>(rest).is_err_and(|next| is_about_missing(&next, heading))
+        };
+        match without_emptied_section(&error, &text).filter(|rest| !is_missed(rest)) {
+            Some(rest) => text = Cow::Owned(rest),
+            None => return Err(problem(&error, &text, &|text| parse_file::<T>(text).err())),
+        }
+    }
+}
+
+fn is_about_missing(error: &YamlError, heading: &str) -> bool {
+    matches!(error.without_snippet(), YamlError::SerdeMissingField { field, .. } if heading.starts_with(&format!("{field}:")))
+}
+
+/// Only a type that refuses an extension gets the text without them: others may be no map, or take any key.
+fn parse_file<T: DeserializeOwned>(text: &str) -> Result<T, Box<YamlError>> {
+    parse_as(text).or_else(|error| match error.without_snippet() {
+        YamlError::SerdeUnknownField { field, .. } if field.starts_with(extensions::PREFIX) => {
+            parse_as(text).map(|WithoutExtensions(parsed)| parsed)
+        }
+        _ => Err(error),
     })
+}
+
+fn parse_as<T: DeserializeOwned>(text: &str) -> Result<T, Box<YamlError>> {
+    let options = serde_saphyr::options! {
+        with_snippet: false,
+        // Otherwise, the parser refuses more than 32 comments in a row.
+        emit_comments: false,
+        // One anchor may have hundreds of aliases. The limits on values and their depth still bound what they expand to.
+        budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
+    };
+    serde_saphyr::from_str_with_options(text, options).map_err(Box::new)
+}
+
+/// If the error is about a section whose entries are all commented out: the text with its heading commented out too. All lines keep their
+/// numbers.
+fn without_emptied_section(error: &YamlError, text: &str) -> Option<String> {
+    let wants_entries = match error.without_snippet() {
+        YamlError::Unexpected { expected, .. } => ["mapping start", "sequence start"].contains(expected),
+        YamlError::SerdeInvalidType { expected, .. } => expected.starts_with("a list"),
+        _ => false,
+    };
+    let place = error
+        .location()
+        .and_then(Location::of)
+        .filter(|_| wants_entries)?;
+    let lines = Vec::from_iter(text.split_inclusive('\n'));
+    let (before, rest) = lines.split_at_checked(place.line.checked_sub(1)?)?;
+    let (heading, after) = rest.split_first()?;
+    let (name, value) = heading.trim().split_once(':')?;
+    let is_comment = |line: &str| line.trim_start().starts_with('#');
+    let margin = |line: &str| line.len() - line.trim_start().len();
+    let mut following = after.iter().filter(|line| !line.trim().is_empty());
+    let is_emptied = !name.contains([' ', '{', '[', '#'])
+        // A map in the place of a list has the location of its first key, which is no heading.
+        && (place.column > margin(heading) + 1 || !matches!(error.without_snippet(), YamlError::Unexpected { .. }))
+        && (value.is_empty() || is_comment(value))
+        && following.next().is_some_and(|line| is_comment(line))
+        && following.find(|line| !is_comment(line)).is_none_or(|next| {
+            // The entries of a list need no indentation.
+            margin(next) + usize::from(next.trim_start().starts_with('-')) <= margin(heading)
+        });
+    is_emptied.then(|| format!("{}#{}", before.concat(), rest.concat()))
 }
 
 fn is_empty(text: &str) -> bool {
@@ -145,4 +212,82 @@ fn locate_value(location: Option<Location>, value: &str, text: &str) -> Option<L
         length: value.chars().count(),
         ..location
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use serde::Deserialize;
+
+    use super::super::Spanned;
+    use super::*;
+
+    #[derive(Debug, Default, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    struct File {
+        size: Option<Spanned<u8>>,
+        sizes: Vec<u8>,
+        part: Part,
+    }
+
+    #[derive(Debug, Default, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    struct Part {
+        size: u8,
+        sizes: Vec<u8>,
+    }
+
+    fn refusal(text: &str) -> (usize, String) {
+        let problem = parse_yaml::<File>(text).unwrap_err();
+        (problem.place.unwrap().line, problem.message)
+    }
+
+    #[test]
+    fn a_section_whose_entries_are_comments_is_absent() {
+        let file: File = parse_yaml("part: # why\n  sizes:\n\n  # - 1\nsizes:\n# - 2\nsize: 3\n").unwrap();
+        let size = file.size.unwrap();
+        assert_eq!((*size, size.location().unwrap().line), (3, 7));
+        assert!(file.sizes.is_empty() && file.part.sizes.is_empty());
+        // Without a comment, the entries may only lack their indentation.
+        assert_eq!(refusal("part:\nsize: 3\n").0, 1);
+        assert_eq!(refusal("part:\n  size:\n  # a comment\n").0, 2);
+        assert_eq!(refusal("prat:\n  # size: 3\n").1, "unknown field `prat`");
+        assert_eq!(refusal("part:\n  # size: 3\nsize: many\n").0, 3);
+        assert_eq!(refusal("sizes:\n  wrong:\n    # size: 3\nsize: 3\n").0, 2);
+        assert!(parse_yaml::<File>("size: 3\npart: |\n#a:\n#b\n").is_err());
+        let long = format!("size: 3\npart:\n{}", "  # size: 3\n".repeat(100));
+        assert_eq!(parse_yaml::<File>(&long).unwrap().part.size, 0);
+    }
+
+    #[test]
+    fn keys_with_x_hold_anchors_at_the_top_only() {
+        let aliases = ["*one"; 300].join(", ");
+        let text =
+            format!("x-a: &one 1\nx-b: &part {{ size: 2 }}\nsize: 3\npart: *part\nsizes: [{aliases}]\n");
+        let file: File = parse_yaml(&text).unwrap();
+        assert_eq!((file.part.size, file.sizes), (2, vec![1; 300]));
+        assert_eq!(file.size.unwrap().location().unwrap().line, 3);
+        assert_eq!(
+            refusal("x-a: 1\nsise: 2\n"),
+            (2, "unknown field `sise`".to_owned())
+        );
+        assert_eq!(
+            refusal("part:\n  x-a: 1\n"),
+            (2, "unknown field `x-a`".to_owned())
+        );
+    }
+
+    #[test]
+    fn aliases_cannot_expand_without_bound() {
+        let levels = (1..12).map(|level| {
+            format!(
+                "x-{level}: &{level} [{}]\n",
+                format!("*{}, ", level - 1).repeat(9)
+            )
+        });
+        let text = format!("x-0: &0 1\n{}", String::from_iter(levels));
+        let problem = parse_yaml::<File>(&text).unwrap_err();
+        assert!(problem.message.contains("too many values"), "{problem:?}");
+    }
 }
