@@ -307,8 +307,13 @@ fn live_folders(
         });
         task.between(&base, &new)?;
     } else if args.trials < TRIALS_DEFAULT {
+        let limit = if args.trials < reports::compare::trials_needed(1) {
+            "no change of throughput or latency can be significant"
+        } else {
+            "a change can be significant only if the runs have few metrics"
+        };
         edges::say!(
-            "warning: with --trials {}, no change of throughput or latency can be significant; use at least {TRIALS_DEFAULT}",
+            "warning: with --trials {}, {limit}; use at least {TRIALS_DEFAULT}",
             args.trials
         );
     }

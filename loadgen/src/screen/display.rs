@@ -29,6 +29,8 @@ pub struct Display {
     is_on_terminal: bool,
     /// When the next plain line is due.
     next_line: Duration,
+    /// The time and the successes of the last plain line.
+    last_line: (Duration, u64),
 }
 
 #[derive(Debug)]
@@ -59,6 +61,7 @@ impl Display {
             kind,
             is_on_terminal: true,
             next_line: LINE_EVERY,
+            last_line: (Duration::ZERO, 0),
         }
     }
 
@@ -68,6 +71,7 @@ impl Display {
             kind: Kind::Screen(Live::on_backend(Picture::default(), backend, color)?),
             is_on_terminal: false,
             next_line: LINE_EVERY,
+            last_line: (Duration::ZERO, 0),
         })
     }
 
@@ -85,15 +89,17 @@ impl Display {
             Kind::Bar(bar) => {
                 bar.set_length(progress.total.as_millis() as u64);
                 bar.set_position(progress.elapsed.min(progress.total).as_millis() as u64);
-                bar.set_message(line(progress));
+                bar.set_message(line(progress, progress.ok_per_second));
             }
             Kind::Lines => {}
         }
         if progress.elapsed < self.next_line {
             return;
         }
+        let rate = rate_since(self.last_line, progress);
+        self.last_line = (progress.elapsed, progress.counts.ok);
         if matches!(self.kind, Kind::Lines) || self.is_on_terminal && !is_foreground() {
-            edges::say!("{}", line(progress));
+            edges::say!("{}", line(progress, rate));
         }
         while self.next_line <= progress.elapsed {
             self.next_line += LINE_EVERY;
@@ -125,10 +131,19 @@ fn bar(total: Duration) -> ProgressBar {
     bar
 }
 
-fn line(progress: &Progress) -> String {
+/// The successes per second since an earlier line. At a low rate, most moments have none.
+fn rate_since((elapsed, ok): (Duration, u64), progress: &Progress) -> f64 {
+    match progress.elapsed.saturating_sub(elapsed) {
+        Duration::ZERO => progress.ok_per_second,
+        time => progress.counts.ok.saturating_sub(ok) as f64 / time.as_secs_f64(),
+    }
+}
+
+fn line(progress: &Progress, rate: f64) -> String {
+    let digits = usize::from(rate > 0.0 && rate < 1.0);
     let counts = progress.counts;
     let mut text = format!(
-        "{}{}s  {} ok, {} failed, {} unknown  {:.0} ok/s  {} in flight",
+        "{}{}s  {} ok, {} failed, {} unknown  {rate:.digits$} ok/s  {} in flight",
         progress.elapsed.as_secs(),
         if progress.total < LENGTH_MAX {
             format!("/{}", progress.total.as_secs())
@@ -138,7 +153,6 @@ fn line(progress: &Progress) -> String {
         counts.ok,
         counts.failed,
         counts.unknown,
-        progress.ok_per_second,
         progress.in_flight
     );
     if progress.queued > 0 {
@@ -178,9 +192,11 @@ mod tests {
     #[test]
     fn a_line_names_every_count() {
         assert_eq!(
-            line(&progress()),
+            line(&progress(), 5.6),
             "12/30s  70 ok, 1 failed, 2 unknown  6 ok/s  7 in flight, 20 queued"
         );
+        let slow = rate_since((Duration::from_millis(2_300), 67), &progress());
+        assert!(line(&progress(), slow).contains("  0.3 ok/s"));
     }
 
     #[test]

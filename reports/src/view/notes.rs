@@ -169,6 +169,8 @@ fn verdict_notes(run: &Run) -> Vec<String> {
     for check in &verdict.checks {
         let at_least = match check.status {
             CheckStatus::Pass | CheckStatus::Skipped | CheckStatus::NotPromised => Outcome::Pass,
+            // An interrupted run may have had no time to decide a check.
+            CheckStatus::Inconclusive if verdict.outcome == Outcome::Interrupted => Outcome::Interrupted,
             CheckStatus::Inconclusive => Outcome::Inconclusive,
             CheckStatus::Liveness => Outcome::Liveness,
             CheckStatus::Violation => Outcome::Violation,

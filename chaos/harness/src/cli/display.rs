@@ -35,8 +35,28 @@ pub(super) struct DisplayArgs {
 /// The display of one run.
 pub(super) struct RunDisplay {
     kind: Mutex<DisplayKind>,
-    /// When the progress was last printed as a line.
-    last_line: Mutex<Instant>,
+    last_line: Mutex<LastLine>,
+}
+
+/// When the progress was last printed as a line, and what it was.
+struct LastLine {
+    printed: Instant,
+    elapsed: Duration,
+    ok: u64,
+}
+
+impl LastLine {
+    /// Moves on to the next line, and returns the successes per second between the two. At a low rate, most moments have none.
+    fn advance(&mut self, elapsed: Duration, ok: u64) -> f64 {
+        let seconds = elapsed.saturating_sub(self.elapsed).as_secs_f64();
+        let successes = ok.saturating_sub(self.ok) as f64;
+        *self = LastLine {
+            printed: Instant::now(),
+            elapsed,
+            ok,
+        };
+        if seconds > 0.0 { successes / seconds } else { 0.0 }
+    }
 }
 
 enum DisplayKind {
@@ -68,7 +88,11 @@ impl RunDisplay {
         };
         RunDisplay {
             kind: Mutex::new(kind),
-            last_line: Mutex::new(Instant::now()),
+            last_line: Mutex::new(LastLine {
+                printed: Instant::now(),
+                elapsed: Duration::ZERO,
+                ok: 0,
+            }),
         }
     }
 
@@ -104,7 +128,7 @@ fn finish(kind: DisplayKind) {
 }
 
 impl DisplayKind {
-    fn event(&self, event: RunEvent, last_line: &mut Instant) {
+    fn event(&self, event: RunEvent, last_line: &mut LastLine) {
         match event {
             RunEvent::Host { what } => self.line(format!("  {what}")),
             RunEvent::Ready {
@@ -129,28 +153,24 @@ impl DisplayKind {
                 total,
                 counts,
                 ok_per_second,
-            } => {
-                let text = format!(
-                    "{:.0}/{:.0} s, {} ok, {ok_per_second:.0}/s",
-                    elapsed.as_secs_f64(),
-                    total.as_secs_f64(),
-                    counts.ok
-                );
-                self.progress(elapsed, total, text, last_line);
-            }
+            } => self.progress(elapsed, total, counts.ok, ok_per_second, last_line),
         }
     }
 
-    fn progress(&self, elapsed: Duration, total: Duration, text: String, last_line: &mut Instant) {
+    fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, last_line: &mut LastLine) {
+        let text = |rate: f64| {
+            let (elapsed, total) = (elapsed.as_secs_f64(), total.as_secs_f64());
+            let digits = usize::from(rate > 0.0 && rate < 1.0);
+            format!("{elapsed:.0}/{total:.0} s, {ok} ok, {rate:.digits$}/s")
+        };
         match self {
             DisplayKind::Bar(bar) if is_foreground() => {
                 bar.set_length(total.as_millis() as u64);
                 bar.set_position(elapsed.as_millis() as u64);
-                bar.set_message(text);
+                bar.set_message(text(rate));
             }
-            _ if last_line.elapsed() >= PLAIN_INTERVAL => {
-                *last_line = Instant::now();
-                print_stderr(&format!("  {text}"));
+            _ if last_line.printed.elapsed() >= PLAIN_INTERVAL => {
+                print_stderr(&format!("  {}", text(last_line.advance(elapsed, ok))));
             }
             _ => {}
         }
@@ -161,5 +181,22 @@ impl DisplayKind {
             DisplayKind::Bar(bar) => bar.suspend(|| print_stderr(&text)),
             _ => print_stderr(&text),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_has_the_rate_since_the_line_before() {
+        let mut last = LastLine {
+            printed: Instant::now(),
+            elapsed: Duration::ZERO,
+            ok: 0,
+        };
+        let rates = [(10, 20), (20, 25), (30, 25)]
+            .map(|(seconds, ok)| last.advance(Duration::from_secs(seconds), ok));
+        assert_eq!(rates, [2.0, 0.5, 0.0]);
     }
 }

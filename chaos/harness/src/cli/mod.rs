@@ -128,7 +128,8 @@ enum Command {
     Controls(controls::ControlArgs),
     /// Test this suite: does it find planted bugs?
     ///
-    /// Plants bugs in the reference store, one at a time. Exit code 1 if the suite missed one, 4 if time ran out.
+    /// Plants bugs in the reference store, one at a time. Exit code 1 after a false alarm, or if the random mix or a designed scenario
+    /// missed a bug; 4 if time ran out.
     Mutants(mutants::MutantArgs),
     #[command(flatten)]
     Manual(reports::Manual),
