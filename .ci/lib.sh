@@ -135,6 +135,13 @@ finds_nothing() {
     [ "$code" -eq 0 ] || [ "$code" -eq 4 ]
 }
 
+# Runs `chaos` on a store that may show an anomaly.
+decides() {
+    local code=0
+    "$@" || code=$?
+    [ "$code" -le 1 ]
+}
+
 # contains FILE TEXT
 contains() { grep --quiet --text --fixed-strings -- "$2" "$1" || { echo "error: $1 lacks \`$2\`" >&2; return 1; }; }
 
