@@ -169,6 +169,7 @@ impl<'a> Page<'a> {
         );
         let timed = self.defined("Kill");
         self.paragraph("### Timing");
+        self.paragraph("Each fault has these fields, unless its section says otherwise.");
         self.fields(timed, &TIMING);
         let mut described = vec!["Faults", "Fault"];
         for choice in elements(&self.defined("Fault")["oneOf"]) {
@@ -183,16 +184,19 @@ impl<'a> Page<'a> {
             let mut own = field_names(fault);
             own.retain(|field| !is_shared(field));
             self.fields(fault, &own);
-            let shared = quoted(TIMING.into_iter().filter(is_shared));
-            if !shared.is_empty() {
-                self.paragraph(&format!("[Timing](#timing): {shared}."));
+            let mut lacking = TIMING
+                .into_iter()
+                .filter(|field| fault["properties"][field].is_null())
+                .peekable();
+            if lacking.peek().is_some() {
+                self.paragraph(&format!("Not allowed: {}.", quoted(lacking)));
             }
             described.push(definition);
         }
         described
     }
 
-    /// Describes the fields that all steps have, and then the fields of each kind.
+    /// Describes the fields that all steps have. The others are those of the faults.
     fn steps(&mut self) {
         let choices = elements(&self.defined("Step")["oneOf"]);
         let kind = |choice: &'a Value| {
@@ -203,16 +207,31 @@ impl<'a> Page<'a> {
         let shared = field_names(plain);
         self.paragraph("## Step");
         self.paragraph(&description(self.defined("Step")));
-        self.paragraph("That is `KIND: { … }`, with these fields and those of its kind. [Episodes](episodes.md#steps) explains them.");
-        self.fields(plain, &shared);
-        for choice in choices {
-            let (name, step) = kind(choice);
-            self.paragraph(&format!("### Step `{name}`"));
-            self.paragraph(&description(choice));
-            let mut own = field_names(step);
-            own.retain(|field| !shared.contains(field));
-            self.fields(step, &own);
+        let faults = elements(&self.defined("Fault")["oneOf"]).iter().map(kind);
+        let faults =
+            Vec::from_iter(faults.map(|(name, fault)| (name, self.defined(definition(fault).unwrap()))));
+        let steps = Vec::from_iter(choices.iter().map(kind));
+        for (name, step) in &steps {
+            let (_, fault) = faults.iter().find(|(fault, _)| fault == name).unwrap();
+            let own = |object: &'a Value| {
+                let mut names = field_names(object);
+                names.retain(|field| !shared.contains(field) && !TIMING.contains(field));
+                names
+            };
+            assert_eq!(
+                own(step),
+                own(fault),
+                "describe how the step `{name}` differs from the fault"
+            );
         }
+        let names = faults.iter().map(|(name, _)| *name);
+        let others = quoted(names.filter(|name| steps.iter().all(|(step, _)| step != name)));
+        self.paragraph(&format!(
+            "That is `KIND: {{ … }}`, for any [kind of fault](#faults) except {others}. The fields below take the place of the fault's \
+             timing, `target` and `on`; [Episodes](episodes.md#steps) explains them. In its other fields, a duration may be any \
+             [time](#time), and a target any [nodes](#nodes)."
+        ));
+        self.fields(plain, &shared);
     }
 
     fn value_type(&mut self, name: &str, schema: &Value) {

@@ -15,18 +15,19 @@ const HEAD: &str = "# What the suite finds
 
 Bugs from real systems are planted in the store, one at a time, and the suite has to find them.
 
-* **Episodes** are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the
-  level *service*, which every store gives. The patterns were written with these bugs in view, so the score for unknown bugs
-  is likely to be lower. Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart.
-  Those that also say `studied` have led to changes of the suite since. Only the others tell how it does on bugs that it has never met.
-* **The random mix** and **a scenario designed for the bug** run with all checks, among them those of the internal state of simulated
-  nodes. The random mix also runs as a black box, without these, but with indexes and samples. A bug that the first runs missed gets more
-  while the budget lasts, and its rate is then only an order of magnitude.
+Episodes are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the level
+*service*, which every store gives. The patterns were written with these bugs in view, so the score for unknown bugs is likely to be lower.
+Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart. Those that also say `studied` have led to
+changes of the suite since. Only the others tell how it does on bugs that it has never met.
 
 Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1. To repeat one: `WHITEWATER_MUTANT=M01
 cargo run --release -p chaos --features mutants -- run --engine sim episodes --evidence service --seed 1`.
-[Simulator](docs/simulator.md#planted-bugs) has the options of `chaos mutants`.
+[Simulator](docs/simulator.md#planted-bugs) explains `chaos mutants`.
 ";
+
+const SCENARIOS: &str = "The random mix and the scenario designed for a bug run with all checks, among them those of the internal state of \
+    simulated nodes. The random mix also runs as a black box, without these, but with indexes and samples. A bug that the first runs missed \
+    gets more while the budget lasts, and its rate is then only an order of magnitude.";
 
 /// The complete page for a score and the cards of its bugs.
 pub fn table(score: &MutantScore, cards: &[Card]) -> String {
@@ -85,7 +86,7 @@ fn by_level(score: &LevelScore) -> String {
 }
 
 fn by_scenario(score: &MutantScore, cards: &[Card]) -> String {
-    let mut text = String::new();
+    let mut text = format!("\n{SCENARIOS}\n");
     text += "\n| bug | description | class | random mix | random mix, black box | designed scenario | operations until found |\n|---|---|---|---|---|---|---|\n";
     for runs in &score.mutants {
         let card = cards.iter().find(|card| card.id == runs.id);
@@ -115,19 +116,15 @@ fn unmeasured(cards: &[Card]) -> String {
     text += &in_tests(cards);
     text += &performance(cards);
     text += &harmless(cards);
-    text += "\n## Origins\n\n";
+    text += "\n## Origins\n\n[`cards.yaml`](mutants/cards.yaml) names the systems in which each bug was found, and what has to happen before it \
+        shows. These bugs have limits:\n\n";
     for card in cards {
-        let _ = write!(text, "* **{}**: {}.", card.id, card.source);
-        if !card.needs.is_empty() {
-            let _ = write!(text, " Needs {}.", card.needs);
-        }
         if let Some(why) = &card.left_out {
-            let _ = write!(text, " *Left out*: {why}.");
+            let _ = writeln!(text, "* **{}** is left out: {why}.", card.id);
         }
         if let Some(why) = CardFlags::of(card).out_of_reach {
-            let _ = write!(text, " *Out of reach of clients*: {why}.");
+            let _ = writeln!(text, "* **{}** is out of reach of clients: {why}.", card.id);
         }
-        text.push('\n');
     }
     text
 }
@@ -257,7 +254,14 @@ mod tests {
         let end = page.find("\n## ").expect("sections after the score");
         let score = &page[start..end];
         for line in score.lines().filter(|line| !line.is_empty()) {
-            let starts = ["Recorded ", "Found by ", "Fewer runs", "False alarms: ", "|"];
+            let starts = [
+                "Recorded ",
+                "Found by ",
+                "Fewer runs",
+                "False alarms: ",
+                "|",
+                SCENARIOS,
+            ];
             assert!(starts.iter().any(|start| line.starts_with(start)), "{line}");
         }
         let expected = format!("{HEAD}{score}{}", unmeasured(&super::super::card::cards()));
