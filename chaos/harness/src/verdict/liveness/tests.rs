@@ -461,7 +461,7 @@ fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
             fails_if(f == Function::Write && (5..9).contains(&at))
         });
         let mut scenario = scenario("failover_time: 1s");
-        scenario.cluster.target.value = crate::store::Store::built_in(store).unwrap();
+        scenario.cluster.target.value = crate::store::Store::built_in(store).expect("a built-in store");
         !violated(&scenario, record).is_empty()
     };
     let outage = |delays: &[&str]| outage_in("raft", delays);
