@@ -32,7 +32,6 @@ use self::limits::Limits;
 use super::admit::Site;
 use super::locks::Locks;
 use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store, Transactions};
-use crate::fault::Fault;
 use crate::fault::episode::{Episode, Step};
 use crate::store::Capability;
 
@@ -422,7 +421,9 @@ impl<'a> Swarm<'a> {
             .into_iter()
             .filter_map(|one| one.decide(rng).read::<Background>().ok());
         let mut steps = backgrounds.map(|Background { mut steps }| {
-            steps.retain(|step| !(self.limits.spares_disks() && matches!(step.kind, Fault::Disk(_))));
+            if self.limits.spares_disks() {
+                steps.retain(|step| !step.kind.capabilities().contains(&Capability::SlowSyncs));
+            }
             steps
         });
         steps
