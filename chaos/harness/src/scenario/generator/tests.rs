@@ -251,7 +251,7 @@ fn only_a_store_with_group_commit_gets_slow_disks_as_a_background() {
     for (store, has_group_commit) in [("raft", true), ("etcd", true), ("nats", false)] {
         let runs = second_version(&format!("cluster: {{ target: {store} }}"), 0..=5);
         let mut steps = runs.iter().flat_map(|run| &run.background);
-        let has_slow_disks = steps.any(|step| matches!(step.kind, crate::fault::Fault::Disk(_)));
+        let has_slow_disks = steps.any(|step| step.kind.name() == "disk");
         assert_eq!(has_slow_disks, has_group_commit, "{store}");
     }
 }
