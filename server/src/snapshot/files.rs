@@ -17,6 +17,8 @@ pub(crate) struct SnapshotFile {
     pub(crate) last: Position,
     /// Length of the file.
     pub(crate) bytes: u64,
+    /// Keeps a newer snapshot from freeing this file in steps.
+    _counted: Arc<()>,
 }
 
 impl SnapshotFile {
@@ -29,6 +31,7 @@ impl SnapshotFile {
 impl SnapshotDir {
     /// Opens the newest snapshot for copying; `None` if there is none.
     pub(crate) fn open_newest(&self) -> Result<Option<SnapshotFile>, SnapshotError> {
+        let _counted = Arc::clone(&self.readers.0);
         loop {
             let Some((last, name)) = self.snapshots(&self.names()?).pop() else {
                 return Ok(None);
@@ -41,7 +44,12 @@ impl SnapshotDir {
                 opened => opened.map_err(&failed)?,
             };
             let bytes = file.len_bytes().map_err(&failed)?;
-            return Ok(Some(SnapshotFile { file, last, bytes }));
+            return Ok(Some(SnapshotFile {
+                file,
+                last,
+                bytes,
+                _counted,
+            }));
         }
     }
 }
@@ -71,4 +79,44 @@ pub(crate) fn read_newest(
     }
     .load_newest(&mut damaged)?;
     Ok((newest.map(|(_, loaded)| loaded), damaged))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::super::STEP_BYTES;
+    use super::*;
+    use crate::disk::OsDisk;
+    use crate::kv::{Store, Versioned};
+    use crate::raft::SnapshotMeta;
+
+    #[test]
+    fn a_file_that_is_being_copied_stays_whole_when_a_newer_snapshot_replaces_it() {
+        let home = tempfile::tempdir().unwrap();
+        let (snapshots, _) = SnapshotDir::open(Arc::new(OsDisk), &home.path().join("snapshots")).unwrap();
+        let write = |index| {
+            let value = Some(Bytes::from(vec![7; 1 << 20]));
+            let keys = (0..2 * (STEP_BYTES >> 20)).map(|key| {
+                (
+                    key.to_string(),
+                    Versioned {
+                        value: value.clone(),
+                        index,
+                    },
+                )
+            });
+            let meta = SnapshotMeta {
+                last: Position { term: 1, index },
+                configuration: None,
+            };
+            snapshots
+                .write(&Store::restore(index, keys, []).freeze().unwrap(), meta)
+                .unwrap();
+        };
+        write(1);
+        let copied = snapshots.open_newest().unwrap().unwrap();
+        write(2);
+        assert_eq!(copied.read(copied.bytes - 1, 1).unwrap().len(), 1);
+    }
 }
