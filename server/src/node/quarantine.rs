@@ -77,7 +77,7 @@ impl Driver {
             .set(Subject::Quarantine, Some(problem));
         let dir = self.parts.evidence.data_dir.display();
         tracing::error!(
-            "this node is quarantined: {why}. It may have the only copy of acknowledged writes, so it keeps its data, and neither \
+            "this node is quarantined: {why}. It may have the only copy or record of acknowledged writes, so it keeps its data, and neither \
              follows nor votes. The usual cause is that other nodes were started from older copies of their data. To continue with \
              the data of this node, stop all nodes and run `server restore {dir}`. To continue with that of the leader, stop this \
              node, move {dir} away, and start it with --join"

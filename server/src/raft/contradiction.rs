@@ -44,11 +44,12 @@ impl Core {
         }
         // Later entries cannot contradict anything: their terms are not below the term of `prev`.
         let last = self.log.last().index;
-        let mut overlap = append.entries.iter().take_while(|entry| entry.index <= last);
+        let known = self.lost_commit.map_or(last, |lost| lost.index.max(last));
+        let mut overlap = append.entries.iter().take_while(|entry| entry.index <= known);
         self.contradiction_at(append.term, append.prev).or_else(|| {
             overlap.find_map(|entry| {
                 let position = entry.position();
-                let is_held = entry.index > self.log.base().index;
+                let is_held = entry.index > self.log.base().index && entry.index <= last;
                 let own = is_held.then(|| &self.log.batch(entry.index, 0)[0]);
                 if own.is_some_and(|own| own.term == entry.term && own != entry) {
                     Some(Contradiction::Command(position))
@@ -60,19 +61,20 @@ impl Core {
     }
 
     /// The contradiction with a committed entry, if any, given that the leader of `term` has an entry at `found`. Terms never decrease
-    /// along a log, so the check also works for compacted entries and for entries after the commit index.
+    /// along a log, so the check also works for compacted entries, lost ones, and those after the commit index.
     pub(crate) fn contradiction_at(&self, term: Term, found: Position) -> Option<Contradiction> {
         let index = found.index.clamp(self.log.base().index, self.log.commit());
-        let committed = Position {
-            term: self.log.term_at(index)?,
-            index,
-        };
-        let fits = match found.index.cmp(&index) {
+        let held = self.log.term_at(index).map(|term| Position { term, index });
+        let fits = |committed: &Position| match found.index.cmp(&committed.index) {
             Ordering::Less => found.term <= committed.term,
             Ordering::Equal => found.term == committed.term,
             Ordering::Greater => found.term >= committed.term,
         };
-        (!fits && term >= self.term()).then_some(Contradiction::Terms { found, committed })
+        let committed = held
+            .into_iter()
+            .chain(self.lost_commit)
+            .find(|committed| !fits(committed))?;
+        (term >= self.term()).then_some(Contradiction::Terms { found, committed })
     }
 
     /// Takes this node out of the protocol for good: it follows no leader, and neither votes nor campaigns.
@@ -98,7 +100,8 @@ impl Core {
     }
 
     /// Continues with the commit index from before a restart. If the log lacks that entry, the disk has lost synced writes, and the node
-    /// starts to recover. Returns true for such a loss, unless it was known.
+    /// starts to recover; `lost_commit` keeps the entry, which every later leader must have. Returns true for such a loss, unless it was
+    /// known.
     pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) -> bool {
         let has_entry = self.log.term_at(last.index) == Some(last.term);
         if known_in > self.term() {
@@ -108,6 +111,7 @@ impl Core {
         if has_entry {
             self.log.commit_to(last.index);
         }
-        !has_entry && last.index > self.log.commit() && self.recover_until(last)
+        self.lost_commit = (!has_entry && last.index > self.log.commit()).then_some(last);
+        self.lost_commit.is_some() && self.recover_until(last)
     }
 }

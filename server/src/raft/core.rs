@@ -112,6 +112,7 @@ pub struct Core {
     transfer_is_stuck: bool,
     /// See [`Recovered::suspect`].
     pub(super) recovering_until: Option<Position>,
+    pub(super) lost_commit: Option<Position>,
     pub(super) recovery_is_new: bool,
     pub(super) recovery_is_done: bool,
     /// See [`Core::delay_recovery`].
@@ -172,6 +173,7 @@ impl Core {
             unfit: false,
             transfer_is_stuck: false,
             recovering_until,
+            lost_commit: None,
             recovery_is_new: false,
             recovery_is_done: false,
             recovery_delay_ticks: 0,

@@ -73,8 +73,11 @@ pub(super) fn report_lost_entries(
         committed.index, committed.term, last.index, last.term
     );
     if only_copy {
-        let remedy =
-            "What to do: run `server restore` with a backup or, to accept the loss, with this directory";
+        let remedy = if last.index == 0 {
+            "What to do: move this directory away, and run `server restore` with a backup or, to accept the loss, start empty"
+        } else {
+            "What to do: run `server restore` with a backup or, to accept the loss, with this directory"
+        };
         return Err(refusal(home, format!("{loss}. {remedy}")));
     }
     tracing::error!(

@@ -77,7 +77,9 @@ pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Resu
             check_nothing_is_lost(args, home, &identity, &damaged)?;
         }
         // A store that has been in a cluster has lost its entries, and the files are the evidence.
-        if identity.cluster_id == 0 {
+        // For a single node, nobody else could tell.
+        let is_only_evidence = args.single_node && evidence::read_committed(data_dir).is_some();
+        if identity.cluster_id == 0 && !is_only_evidence {
             evidence::discard(data_dir);
             quarantine = None;
         }

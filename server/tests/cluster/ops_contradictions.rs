@@ -321,4 +321,12 @@ async fn a_single_node_whose_log_ends_before_its_commit_index_does_not_start() {
     let mut node = Node::start("node1", &data_dir, "--port 0 --single-node");
     let refusal = node.refuses_with(6).await;
     assert!(refusal.contains("acknowledged entries are lost"), "{refusal}");
+
+    fs::remove_dir_all(&log).unwrap();
+    for name in ["identity", "identity.v2"] {
+        fs::remove_file(data_dir.join(name)).unwrap();
+    }
+    let mut node = Node::start("node1", &data_dir, "--port 0 --single-node");
+    let refusal = node.refuses_with(6).await;
+    assert!(refusal.contains("acknowledged entries are lost"), "{refusal}");
 }

@@ -109,6 +109,26 @@ fn a_commit_index_is_restored_only_for_the_log_that_it_belongs_to() {
 }
 
 #[test]
+fn a_leader_that_lacks_a_committed_entry_is_recognised_although_this_log_has_lost_it_too() {
+    let mut core = restarted();
+    let committed = at(3, 20);
+    core.restore_commit(Committed {
+        last: committed,
+        known_in: 3,
+    });
+    let terms = |found| Some(Contradiction::Terms { found, committed });
+    for (prev, sent, expected) in [
+        (at(3, 14), &[3, 4][..], terms(at(4, 16))),
+        (at(4, 20), &[], terms(at(4, 20))),
+        (at(3, 14), &[3, 3, 3, 3, 3, 3, 4], None),
+        (at(4, 21), &[], None),
+    ] {
+        let found = core.contradiction_in(&append(4, prev, sent, "own"));
+        assert_eq!(found, expected, "{prev:?} {sent:?}");
+    }
+}
+
+#[test]
 fn a_node_that_has_lost_a_term_gives_no_second_vote_in_it() {
     let mut core = restarted();
     core.restore_commit(Committed {
