@@ -18,7 +18,7 @@ use super::leaderless::Leaderless;
 use super::quarantine::Evidence;
 use super::requests::{Answer, ClientRequest, Clients, Failure, Found, Read, ReadRequest, ResultValue};
 use super::roles::Roles;
-use super::scans::{SCAN_TIME_PER_TURN, Scans};
+use super::slow_reads::{SLOW_READ_TIME_PER_TURN, SlowRead, SlowReads};
 use super::snapshots::SnapshotManager;
 use super::ticks::Ticks;
 use crate::clock::Clock;
@@ -62,7 +62,7 @@ pub(crate) struct Driver {
     /// The last protocol violation of each peer, so that it is logged once.
     pub(super) violations: BTreeMap<NodeId, Violation>,
     pub(super) leaderless: Leaderless,
-    scans: Scans,
+    slow_reads: SlowReads,
     /// Whether the disk was full at the last tick.
     disk_was_full: bool,
     /// The number of syncs of the log at the last tick.
@@ -83,7 +83,7 @@ impl Driver {
             answers: BTreeMap::new(),
             violations: BTreeMap::new(),
             leaderless: Leaderless::default(),
-            scans: Scans::default(),
+            slow_reads: SlowReads::default(),
             disk_was_full: false,
             syncs_seen: 0,
             started_at: Instant::now(),
@@ -105,7 +105,7 @@ impl Driver {
         let mut ticks = Ticks::new(self.parts.clock.clone());
         let (mut links, mut requests) = (Vec::new(), Vec::new());
         loop {
-            let turn_by = if self.scans.is_empty() {
+            let turn_by = if self.slow_reads.is_empty() {
                 self.replica.next_turn_at().map(|by| self.started_at + by)
             } else {
                 // The next turn is overdue, but timers and sockets come first.
@@ -135,7 +135,7 @@ impl Driver {
             requests.drain(..).for_each(|request| self.on_request(request));
             self.poll_snapshots();
             self.apply_effects(effects);
-            self.serve_scans();
+            self.serve_slow_reads();
             if self.replica.may_stop() {
                 return Ok(());
             }
@@ -213,15 +213,7 @@ impl Driver {
                     self.answer_or_queue(read, found, consistency);
                 }
             }
-            ClientRequest::Events {
-                prefix,
-                from,
-                bytes_max,
-                reply,
-            } => {
-                let events = self.replica.store().events(&prefix, from, bytes_max);
-                let _ = reply.send((self.replica.core().term(), events));
-            }
+            ClientRequest::Events(events) => self.slow_reads.push(SlowRead::Events(events)),
         }
     }
 
@@ -289,20 +281,27 @@ impl Driver {
     fn answer_or_queue(&mut self, read: ReadRequest, found: Option<Read>, consistency: Consistency) {
         match found {
             Some(found) => self.answer_read(read, found, consistency),
-            None => self.scans.push(read, consistency),
+            None => self.slow_reads.push(SlowRead::Scan(read, consistency)),
         }
     }
 
-    fn serve_scans(&mut self) {
-        if self.scans.is_empty() {
+    fn serve_slow_reads(&mut self) {
+        if self.slow_reads.is_empty() {
             return;
         }
-        let mut scans = std::mem::take(&mut self.scans);
-        scans.serve(SCAN_TIME_PER_TURN, |scan, consistency| {
-            let found = scan.query.run(self.replica.store());
-            self.answer_read(scan, found, consistency);
+        let mut reads = std::mem::take(&mut self.slow_reads);
+        let store = self.replica.store();
+        reads.serve(SLOW_READ_TIME_PER_TURN, |read| match read {
+            SlowRead::Scan(scan, consistency) => {
+                let found = scan.query.run(store);
+                self.answer_read(scan, found, consistency);
+            }
+            SlowRead::Events(asked) => {
+                let events = store.events(&asked.prefix, asked.from, asked.bytes_max);
+                let _ = asked.reply.send((self.replica.core().term(), events));
+            }
         });
-        self.scans = scans;
+        self.slow_reads = reads;
     }
 
     fn answer_read(&self, read: ReadRequest, found: Read, consistency: Consistency) {
@@ -362,8 +361,7 @@ impl Driver {
 
     /// Rejects requests that were still queued at shutdown: none was executed.
     fn reject_queued(&mut self) {
-        self.scans
-            .serve(Duration::MAX, |scan, _| scan.reply.send(Err(Failure::Stopping)));
+        self.slow_reads.serve(Duration::MAX, SlowRead::reject);
         self.parts.inbox.close_requests().for_each(reject);
         for control in self.parts.inbox.close_control() {
             // Dropping the other replies has the same effect.
@@ -385,7 +383,7 @@ fn reject(request: ClientRequest) {
         ClientRequest::Read(read) => read.reply.send(Err(Failure::Stopping)),
         ClientRequest::Several(requests) => requests.into_iter().for_each(reject),
         // Dropping the responder has the same effect.
-        ClientRequest::Events { .. } => {}
+        ClientRequest::Events(_) => {}
     }
 }
 

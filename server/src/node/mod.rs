@@ -16,7 +16,7 @@ mod links;
 mod quarantine;
 mod requests;
 mod roles;
-mod scans;
+mod slow_reads;
 mod snapshots;
 mod status;
 mod ticks;
@@ -115,12 +115,12 @@ impl Handle {
         bytes_max: usize,
     ) -> Result<(Term, Result<Events, TooOld>), Failure> {
         let (reply, answer) = oneshot::channel();
-        self.submit(ClientRequest::Events {
+        self.submit(ClientRequest::Events(requests::EventsRequest {
             prefix,
             from,
             bytes_max,
             reply,
-        })?;
+        }))?;
         answer.await.map_err(|_| Failure::Stopping)
     }
 

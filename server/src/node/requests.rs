@@ -22,12 +22,15 @@ pub(crate) enum ClientRequest {
     Read(ReadRequest),
     /// Requests that arrived together.
     Several(Vec<ClientRequest>),
-    Events {
-        prefix: String,
-        from: Index,
-        bytes_max: usize,
-        reply: oneshot::Sender<(Term, Result<Events, TooOld>)>,
-    },
+    Events(EventsRequest),
+}
+
+/// A read of a watch: see [`Store::events`].
+pub(crate) struct EventsRequest {
+    pub(crate) prefix: String,
+    pub(crate) from: Index,
+    pub(crate) bytes_max: usize,
+    pub(crate) reply: oneshot::Sender<(Term, Result<Events, TooOld>)>,
 }
 
 impl ClientRequest {

@@ -11,7 +11,7 @@ use crate::kv::Store;
 use crate::raft::RoleKind;
 
 /// Most requests that may be pending; further ones are refused.
-const WAITING_MAX: usize = 64 << 10;
+pub(crate) const WAITING_MAX: usize = 64 << 10;
 
 /// How long a stopping node waits for a successor to take over and for its log to be committed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
