@@ -25,8 +25,8 @@ use crate::raft::Term;
 
 /// Most operations in flight on one stream. Above it, the stream is not read.
 const IN_FLIGHT_MAX: usize = 4096;
-/// Most operations in one message.
-const OPERATIONS_MAX: usize = 1024;
+/// Most operations in one message. The transport refuses more, before they are decoded.
+pub(crate) const OPERATIONS_MAX: usize = 1024;
 /// Target size of a response message, which may exceed it by one result: by default, clients refuse messages beyond 4
 /// MiB.
 const MESSAGE_BYTES: usize = 1 << 20;
@@ -83,13 +83,7 @@ impl Stream {
                     self.collect(outcomes.drain(..))
                 }
                 request = requests.message(), if room => match request {
-                    Ok(Some(request)) => match self.submit(request.operations) {
-                        Ok(refused) => pack(refused),
-                        Err(status) => {
-                            end = Some(Err(status));
-                            continue;
-                        }
-                    },
+                    Ok(Some(request)) => pack(self.submit(request.operations)),
                     Ok(None) => {
                         end = Some(Ok(()));
                         continue;
@@ -121,14 +115,7 @@ impl Stream {
     }
 
     /// Submits the operations of one message to the node. Returns the results of those that were rejected at once.
-    fn submit(&mut self, operations: Vec<Operation>) -> Result<Vec<OperationResult>, Status> {
-        if operations.len() > OPERATIONS_MAX {
-            let text = format!(
-                "a batch has at most {OPERATIONS_MAX} operations, not {}",
-                operations.len()
-            );
-            return Err(not_executed(Code::InvalidArgument, &text));
-        }
+    fn submit(&mut self, operations: Vec<Operation>) -> Vec<OperationResult> {
         let (mut begun, mut refused) = (Vec::with_capacity(operations.len()), Vec::new());
         let mut numbers = Vec::with_capacity(operations.len());
         for operation in operations {
@@ -150,7 +137,7 @@ impl Stream {
                 }
             }
         }
-        Ok(refused)
+        refused
     }
 
     fn request(&self, operation: Operation) -> Result<ClientRequest, Status> {

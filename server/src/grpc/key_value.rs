@@ -263,7 +263,7 @@ pub(super) fn text_or_bytes(value: Bytes) -> (String, Option<Bytes>) {
 pub(super) fn stamp_reused(written: &Applied) -> Status {
     // Only a retry whose stamp was used for another command gets here.
     Status::failed_precondition(format!(
-        "the stamp was already used for another command, executed at index {}: {:?}",
-        written.index, written.reply
+        "the stamp was already used for another command, executed at index {}",
+        written.index
     ))
 }

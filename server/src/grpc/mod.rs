@@ -12,6 +12,7 @@ mod state;
 mod watch;
 
 pub(crate) use admin::{AdminAccess, AdminHandler};
+pub(crate) use batch::OPERATIONS_MAX as BATCH_OPERATIONS_MAX;
 pub(crate) use key_value::KeyValueHandler;
 pub(crate) use maintenance::MaintenanceHandler;
 pub use refusal::failure_status;

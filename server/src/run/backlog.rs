@@ -1,8 +1,8 @@
 //! Flow control of large responses, which are copied when they are encoded, on the thread that also sends the heartbeats.
 //!
 //! A response is encoded only while its connection has few unsent bytes, and while the node has encoded little since it last polled its
-//! timers and sockets. Until then it only refers to the values in the store. The node has one thread for all connections, so nothing
-//! happens between [`Backlog::has_room`] and [`Backlog::track`] in one poll.
+//! timers and sockets. Until then it refers to the values in the store, and has only its keys to itself. The node has one thread for all
+//! connections, so nothing happens between [`Backlog::has_room`] and [`Backlog::track`] in one poll.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;

@@ -23,6 +23,8 @@ pub(super) struct Method {
     pub(super) takes_one_message: bool,
     /// The limit of that message.
     pub(super) request_bytes_max: usize,
+    /// Whether its request is a stream of batches.
+    pub(super) takes_batches: bool,
     /// What the request counters count it as.
     pub(super) operation: Option<Operation>,
     pub(super) responses: Responses,
@@ -38,6 +40,7 @@ impl Method {
         Method {
             takes_one_message: is_own && name != Some("Batch"),
             request_bytes_max: name.map_or(TONIC_REQUEST_BYTES_MAX, |_| REQUEST_BYTES_MAX),
+            takes_batches: name == Some("Batch"),
             operation: match name {
                 Some("Get" | "Scan") => Some(Operation::Read),
                 Some("Put" | "Delete" | "CompareAndSwap" | "OpenSession" | "CloseSession") => {

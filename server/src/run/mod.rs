@@ -1,6 +1,7 @@
 //! Runs a node: from checked flags to a serving node, and back to an orderly shutdown.
 
 mod backlog;
+mod batch_limit;
 mod connections;
 mod cork;
 mod direct;

@@ -15,10 +15,12 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::{Code, Status};
 
 use super::backlog::Backlog;
+use super::batch_limit::OperationCount;
 use super::dispatch::Dispatch;
 use super::keep_alive::Activity;
 use super::methods::{Method, Responses};
 use super::unary::PREFIX_BYTES;
+use crate::grpc::BATCH_OPERATIONS_MAX;
 use crate::grpc::deadline::{Deadline, until};
 
 /// The body of a request.
@@ -28,6 +30,8 @@ pub(super) struct RequestBody {
     rest: RecvStream,
     /// Set if the request may have only one message.
     only_message: Option<MessageEnd>,
+    /// Set if the request is a stream of batches.
+    batches: Option<OperationCount>,
     activity: Activity,
 }
 
@@ -42,8 +46,30 @@ impl RequestBody {
             first,
             rest,
             only_message: method.takes_one_message.then(MessageEnd::default),
+            batches: method.takes_batches.then(OperationCount::default),
             activity,
         }
+    }
+
+    /// Refuses or cuts the next data of the request if it takes the request beyond a limit.
+    fn admit(&mut self, mut data: Bytes) -> Result<Frame<Bytes>, Status> {
+        if self
+            .only_message
+            .as_mut()
+            .is_some_and(|end| end.is_passed_by(&data))
+        {
+            return Err(Status::unimplemented(
+                "this method takes one message, and the request has more",
+            ));
+        }
+        if let Some(count) = &mut self.batches {
+            data.truncate(count.admit(&data));
+        }
+        Ok(Frame::data(data))
+    }
+
+    fn has_too_many_operations(&self) -> bool {
+        self.batches.as_ref().is_some_and(OperationCount::is_exceeded)
     }
 }
 
@@ -73,6 +99,10 @@ impl HttpBody for RequestBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if self.has_too_many_operations() {
+            let text = format!("a batch has at most {BATCH_OPERATIONS_MAX} operations");
+            return Poll::Ready(Some(Err(Status::invalid_argument(text))));
+        }
         let next = match self.first.take() {
             Some(first) => Some(first),
             None => ready!(poll_data(&mut self.rest, cx)),
@@ -81,22 +111,12 @@ impl HttpBody for RequestBody {
         Poll::Ready(match next {
             // An early end, and no failure (RFC 9113 §8.1).
             Some(Err(error)) if error.reason() == Some(Reason::NO_ERROR) => None,
-            Some(Ok(data))
-                if self
-                    .only_message
-                    .as_mut()
-                    .is_some_and(|end| end.is_passed_by(&data)) =>
-            {
-                Some(Err(Status::unimplemented(
-                    "this method takes one message, and the request has more",
-                )))
-            }
-            next => next.map(|data| data.map(Frame::data).map_err(Status::from)),
+            next => next.map(|data| self.admit(data?)),
         })
     }
 
     fn is_end_stream(&self) -> bool {
-        self.first.is_none() && self.rest.is_end_stream()
+        self.first.is_none() && self.rest.is_end_stream() && !self.has_too_many_operations()
     }
 }
 

@@ -158,6 +158,29 @@ async fn a_deadline_counts_from_the_headers() {
 }
 
 #[tokio::test]
+async fn a_batch_with_too_many_operations_is_refused_before_its_end_has_arrived() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, port) = serving_node(&dir).await;
+    let mut http = connect(("127.0.0.1", port)).await;
+    let operations = |count: usize| [10, 0].repeat(count);
+    let most = framed(0, 2 * 1024, &operations(1024));
+    let answer = call(&mut http, "Batch", &[&most, &most]).await;
+    assert_eq!(answer.status, "0", "{answer:?}");
+    let both = [
+        framed(0, 2, &operations(1)),
+        framed(0, 4 << 20, &operations(1025)),
+    ]
+    .concat();
+    let refused = call(&mut http, "Batch", &[&both]).await;
+    assert!(!refused.data.is_empty(), "the earlier batch has its result");
+    assert_eq!(
+        (&*refused.status, &*refused.outcome),
+        ("3", metadata::NOT_EXECUTED),
+        "{refused:?}"
+    );
+}
+
+#[tokio::test]
 async fn a_watch_ends_at_its_deadline() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, port) = serving_node(&dir).await;
