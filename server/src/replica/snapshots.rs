@@ -47,10 +47,7 @@ impl SnapshotLimits {
 
     /// The limit of the log's bytes on disk. These can be many times those of its entries: each sync takes a whole frame.
     fn disk_bytes_for(&self, state_bytes: u64) -> u64 {
-        match self.bytes {
-            0 => self.bytes_for(state_bytes),
-            _ => u64::MAX,
-        }
+        self.bytes.max(AUTOMATIC_BYTES).max(state_bytes)
     }
 
     /// Whether this many entries with `bytes` of payload call for a snapshot that would take `state_bytes`.
@@ -444,6 +441,23 @@ mod tests {
             900,
             "never less than the trailing entries"
         );
+    }
+
+    #[test]
+    fn the_log_on_disk_has_a_limit_whatever_that_of_its_entries_is() {
+        for (bytes, state_bytes, limit) in [
+            (0, 1, AUTOMATIC_BYTES),
+            (1000, 1, AUTOMATIC_BYTES),
+            (1000, LARGE, LARGE),
+            (LARGE, 1, LARGE),
+        ] {
+            let limits = SnapshotLimits {
+                entries: 0,
+                bytes,
+                trailing: 0,
+            };
+            assert_eq!(limits.disk_bytes_for(state_bytes), limit);
+        }
     }
 
     #[test]
