@@ -23,7 +23,7 @@ use tempfile::TempDir;
 const OTHER_BYTES: &str =
     "this is not what version 2 writes: it needs a number of its own, see tests/formats/v2/README.md";
 
-fn stored(name: &str) -> PathBuf {
+pub(crate) fn stored(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/formats")
         .join(name)
@@ -37,7 +37,7 @@ fn unzipped(path: &Path) -> Vec<u8> {
     bytes
 }
 
-fn unpack(from: &Path, to: &Path) {
+pub(crate) fn unpack(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for item in fs::read_dir(from).unwrap() {
         let path = item.unwrap().path();

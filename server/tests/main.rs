@@ -9,6 +9,7 @@ mod common;
 mod entry_meanings;
 #[cfg(feature = "faults")]
 mod faults_disk;
+mod formats_released;
 mod formats_unknown;
 mod formats_v2;
 mod proof_checklist;
