@@ -1,7 +1,6 @@
 # What the generator of episodes may draw for the reference store: the key `episodes` of a store file.
 nodes: [1, 2, 3, 4, 5, 7]
 survives_damage: true
-survives_slow_disks: true
 value_size_max: 1048576
 key_size_max: 4096
 settings:

@@ -60,9 +60,7 @@ impl Scenario {
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
             survives_delays,
-            survives_slow_disks: store
-                .file()
-                .map_or(*store == Store::Raft, |file| file.episodes.survives_slow_disks),
+            survives_slow_disks: store.file().is_none_or(|file| file.episodes.survives_slow_disks),
             settle_time,
         }
     }

@@ -25,8 +25,8 @@ pub struct Episodes {
     /// `false` if the store has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a
     /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.
     pub survives_delays: bool,
-    /// `true` if one sync serves all writes that wait for it (group commit), so that a node with a slow disk keeps up. Only then does such
-    /// a node have to serve and to catch up, and only then are slow disks drawn as a background of `episodes: 2`.
+    /// `false` if a node syncs each write by itself (no group commit), so that it cannot keep up with a slow disk. Such a node then has
+    /// neither to serve nor to catch up, and no slow disks are drawn as a background of `episodes: 2`.
     pub survives_slow_disks: bool,
     /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes
     /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
@@ -48,7 +48,7 @@ impl Default for Episodes {
             survives_total_outages: true,
             survives_damage: false,
             survives_delays: true,
-            survives_slow_disks: false,
+            survives_slow_disks: true,
             settle_time: None,
             value_size_max: 8_000,
             key_size_max: 0,

@@ -73,7 +73,6 @@ guarantees:
     source: https://etcd.io/docs/v3.5/learning/why/
 
 episodes:
-  survives_slow_disks: true
   nodes: [1, 2, 3, 4, 5, 7]
   # A request may have 1.5 MiB.
   value_size_max: 750000

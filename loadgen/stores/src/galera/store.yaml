@@ -96,5 +96,7 @@ episodes:
   nodes: [3]
   # After a crash that leaves no primary component, an operator has to bootstrap one.
   survives_total_outages: false
+  # A node syncs each write by itself.
+  survives_slow_disks: false
   # Its quorum is a majority of the last primary component, which a node that returns has to join first.
   settle_time: 2s

@@ -42,6 +42,10 @@ node:
   network: host
   advertises_on_hosts: true
 
+episodes:
+  # With `sync_interval: always`, a node syncs each write by itself.
+  survives_slow_disks: false
+
 loadgen: { starts_within: 30s }
 
 client: { builtin: nats, with: { replicas: '{with.replicas}' } }

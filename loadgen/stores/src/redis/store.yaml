@@ -74,7 +74,6 @@ assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exac
 guarantees_of: redis
 
 episodes:
-  survives_slow_disks: true
   value_size_max: 1048576
   key_size_max: 4096
   # A Sentinel asks the primary for its replicas every ten seconds, and promotes only one that it knows.

@@ -73,7 +73,6 @@ random_link_faults: false
 guarantees_of: zookeeper
 
 episodes:
-  survives_slow_disks: true
   settings:
     timeouts: [{ tickTime: 150, syncLimit: 3 }, { tickTime: 200, syncLimit: 5 }]
     # A follower that lags gets the missing writes from the leader's memory, from its log, or in a snapshot. Old snapshots are deleted

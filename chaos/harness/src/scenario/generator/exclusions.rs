@@ -85,7 +85,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
     },
     Exclusion {
         what: "slow disks throughout a run",
-        why: "the store file does not say `survives_slow_disks`",
+        why: "the store file says `survives_slow_disks: false`",
         concerns: Capability::SlowSyncs,
         applies: |limits| limits.store.survives_delays && limits.spares_disks(),
         // They are left out of the background.
