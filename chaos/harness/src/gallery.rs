@@ -181,10 +181,12 @@ pub(crate) const ENTRIES: &[Entry] = entries! {
 const RARE: &[Included] = &[
     included!("etcd-failed-sync"),
     included!("redis-failed-sync"),
+    included!("galera-slow-leave"),
     included!("nats-lost-updates"),
     included!("nats-stalled-leader"),
     included!("postgres-lock"),
     included!("postgres-lock-etcd2"),
+    included!("postgres-slow-start"),
     included!("zookeeper-interrupted-sync"),
     included!("zookeeper-old-reads-sync"),
     included!("zookeeper-stalled-sync"),

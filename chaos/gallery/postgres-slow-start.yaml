@@ -1,0 +1,30 @@
+# A Patroni that starts exits if it has learnt the members of etcd, and then reaches none of them in time to get a lease: see "Findings" in
+# the manual of `chaos`. When that moment is depends on the machine, so the episodes try several.
+name: postgres-slow-start
+about: The links of a standby become slow just after it has been restarted.
+
+cluster: { target: postgres }
+
+workload: { rate: 20/s, timeout: 10s }
+
+duration: 150s
+failover_time: 20s
+
+episodes:
+  - name: slow-early
+    roles: { a: follower }
+    steps:
+      - stop: { id: down, target: a, for: 1s }
+      - latency: { target: a, links: peers, delay: 5s, after: down, offset: 400ms, for: 15s }
+  - name: slow-later
+    roles: { a: follower }
+    steps:
+      - stop: { id: down, target: a, for: 1s }
+      - latency: { target: a, links: peers, delay: 5s, after: down, offset: 800ms, for: 15s }
+  - name: slow-late
+    roles: { a: follower }
+    steps:
+      - stop: { id: down, target: a, for: 1s }
+      - latency: { target: a, links: peers, delay: 5s, after: down, offset: 1500ms, for: 15s }
+
+checks: { recovers_within: 30s, converges: 30s }
