@@ -47,6 +47,7 @@ pub mod yaml;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::screen::bar::{is_drawn, progress_bar};
+    pub use crate::screen::rate::{LastLine, rounded_rate};
 }
 
 pub use client::{Call, Client, ClientError, ClientOptions, Reads, Route};

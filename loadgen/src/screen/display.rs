@@ -12,6 +12,7 @@ use ratatui::backend::Backend;
 use super::bar::progress_bar;
 use super::live::Live;
 use super::mode::DisplayMode;
+use super::rate::{LastLine, rounded_rate};
 use super::snapshot::Snapshot;
 use super::view::Picture;
 
@@ -29,8 +30,7 @@ pub struct Display {
     is_on_terminal: bool,
     /// When the next plain line is due.
     next_line: Duration,
-    /// The time and the successes of the last plain line.
-    last_line: (Duration, u64),
+    last_line: LastLine,
 }
 
 #[derive(Debug)]
@@ -61,7 +61,7 @@ impl Display {
             kind,
             is_on_terminal: true,
             next_line: LINE_EVERY,
-            last_line: (Duration::ZERO, 0),
+            last_line: LastLine::default(),
         }
     }
 
@@ -71,7 +71,7 @@ impl Display {
             kind: Kind::Screen(Live::on_backend(Picture::default(), backend, color)?),
             is_on_terminal: false,
             next_line: LINE_EVERY,
-            last_line: (Duration::ZERO, 0),
+            last_line: LastLine::default(),
         })
     }
 
@@ -96,8 +96,7 @@ impl Display {
         if progress.elapsed < self.next_line {
             return;
         }
-        let rate = rate_since(self.last_line, progress);
-        self.last_line = (progress.elapsed, progress.counts.ok);
+        let rate = self.last_line.advance(progress.elapsed, progress.counts.ok);
         if matches!(self.kind, Kind::Lines) || self.is_on_terminal && !is_foreground() {
             edges::say!("{}", line(progress, rate));
         }
@@ -131,19 +130,11 @@ fn bar(total: Duration) -> ProgressBar {
     bar
 }
 
-/// The successes per second since an earlier line. At a low rate, most moments have none.
-fn rate_since((elapsed, ok): (Duration, u64), progress: &Progress) -> f64 {
-    match progress.elapsed.saturating_sub(elapsed) {
-        Duration::ZERO => progress.ok_per_second,
-        time => progress.counts.ok.saturating_sub(ok) as f64 / time.as_secs_f64(),
-    }
-}
-
 fn line(progress: &Progress, rate: f64) -> String {
-    let digits = usize::from(rate > 0.0 && rate < 1.0);
+    let rate = rounded_rate(rate);
     let counts = progress.counts;
     let mut text = format!(
-        "{}{}s  {} ok, {} failed, {} unknown  {rate:.digits$} ok/s  {} in flight",
+        "{}{}s  {} ok, {} failed, {} unknown  {rate} ok/s  {} in flight",
         progress.elapsed.as_secs(),
         if progress.total < LENGTH_MAX {
             format!("/{}", progress.total.as_secs())
@@ -195,8 +186,6 @@ mod tests {
             line(&progress(), 5.6),
             "12/30s  70 ok, 1 failed, 2 unknown  6 ok/s  7 in flight, 20 queued"
         );
-        let slow = rate_since((Duration::from_millis(2_300), 67), &progress());
-        assert!(line(&progress(), slow).contains("  0.3 ok/s"));
     }
 
     #[test]

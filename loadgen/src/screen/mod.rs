@@ -17,6 +17,7 @@ mod history;
 mod keys;
 mod live;
 mod mode;
+pub(crate) mod rate;
 mod snapshot;
 mod terminal;
 pub mod text;

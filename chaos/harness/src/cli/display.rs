@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use edges::terminal::is_foreground;
 use indicatif::ProgressBar;
+use loadgen::internal::{LastLine, rounded_rate};
 use loadgen::screen::{ColorMode, DisplayMode, DisplayPreferences, Live, ScreenMode, TerminalEnvironment};
 
 use super::{print_stderr, progress_bar};
@@ -35,28 +36,13 @@ pub(super) struct DisplayArgs {
 /// The display of one run.
 pub(super) struct RunDisplay {
     kind: Mutex<DisplayKind>,
-    last_line: Mutex<LastLine>,
+    printed: Mutex<Printed>,
 }
 
 /// When the progress was last printed as a line, and what it was.
-struct LastLine {
-    printed: Instant,
-    elapsed: Duration,
-    ok: u64,
-}
-
-impl LastLine {
-    /// Moves on to the next line, and returns the successes per second between the two. At a low rate, most moments have none.
-    fn advance(&mut self, elapsed: Duration, ok: u64) -> f64 {
-        let seconds = elapsed.saturating_sub(self.elapsed).as_secs_f64();
-        let successes = ok.saturating_sub(self.ok) as f64;
-        *self = LastLine {
-            printed: Instant::now(),
-            elapsed,
-            ok,
-        };
-        if seconds > 0.0 { successes / seconds } else { 0.0 }
-    }
+struct Printed {
+    at: Instant,
+    line: LastLine,
 }
 
 enum DisplayKind {
@@ -88,10 +74,9 @@ impl RunDisplay {
         };
         RunDisplay {
             kind: Mutex::new(kind),
-            last_line: Mutex::new(LastLine {
-                printed: Instant::now(),
-                elapsed: Duration::ZERO,
-                ok: 0,
+            printed: Mutex::new(Printed {
+                at: Instant::now(),
+                line: LastLine::default(),
             }),
         }
     }
@@ -109,7 +94,7 @@ impl RunDisplay {
         }
         kind.event(
             event,
-            &mut self.last_line.lock().unwrap_or_else(PoisonError::into_inner),
+            &mut self.printed.lock().unwrap_or_else(PoisonError::into_inner),
         );
     }
 
@@ -128,7 +113,7 @@ fn finish(kind: DisplayKind) {
 }
 
 impl DisplayKind {
-    fn event(&self, event: RunEvent, last_line: &mut LastLine) {
+    fn event(&self, event: RunEvent, printed: &mut Printed) {
         match event {
             RunEvent::Host { what } => self.line(format!("  {what}")),
             RunEvent::Ready {
@@ -153,15 +138,14 @@ impl DisplayKind {
                 total,
                 counts,
                 ok_per_second,
-            } => self.progress(elapsed, total, counts.ok, ok_per_second, last_line),
+            } => self.progress(elapsed, total, counts.ok, ok_per_second, printed),
         }
     }
 
-    fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, last_line: &mut LastLine) {
+    fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, printed: &mut Printed) {
         let text = |rate: f64| {
             let (elapsed, total) = (elapsed.as_secs_f64(), total.as_secs_f64());
-            let digits = usize::from(rate > 0.0 && rate < 1.0);
-            format!("{elapsed:.0}/{total:.0} s, {ok} ok, {rate:.digits$}/s")
+            format!("{elapsed:.0}/{total:.0} s, {ok} ok, {}/s", rounded_rate(rate))
         };
         match self {
             DisplayKind::Bar(bar) if is_foreground() => {
@@ -169,8 +153,9 @@ impl DisplayKind {
                 bar.set_position(elapsed.as_millis() as u64);
                 bar.set_message(text(rate));
             }
-            _ if last_line.printed.elapsed() >= PLAIN_INTERVAL => {
-                print_stderr(&format!("  {}", text(last_line.advance(elapsed, ok))));
+            _ if printed.at.elapsed() >= PLAIN_INTERVAL => {
+                printed.at = Instant::now();
+                print_stderr(&format!("  {}", text(printed.line.advance(elapsed, ok))));
             }
             _ => {}
         }
@@ -181,22 +166,5 @@ impl DisplayKind {
             DisplayKind::Bar(bar) => bar.suspend(|| print_stderr(&text)),
             _ => print_stderr(&text),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_line_has_the_rate_since_the_line_before() {
-        let mut last = LastLine {
-            printed: Instant::now(),
-            elapsed: Duration::ZERO,
-            ok: 0,
-        };
-        let rates = [(10, 20), (20, 25), (30, 25)]
-            .map(|(seconds, ok)| last.advance(Duration::from_secs(seconds), ok));
-        assert_eq!(rates, [2.0, 0.5, 0.0]);
     }
 }
