@@ -79,6 +79,8 @@ pub(crate) struct Situation {
     pub(crate) about: &'static str,
     /// Whether the situation can be detected only if the leader is known.
     pub(crate) needs_leader: bool,
+    /// Whether all nodes have to be down at once, which not every store survives.
+    pub(crate) needs_total_outage: bool,
     /// The smallest cluster in which the situation can arise.
     pub(crate) nodes_min: u32,
     /// The faults that the situation requires: one effect of each list.
@@ -86,15 +88,13 @@ pub(crate) struct Situation {
     count: fn(&RunTimeline<'_>) -> usize,
 }
 
-/// The name of the situation in which all nodes are down.
-pub(crate) const TOTAL_OUTAGE: &str = "all_down_with_writes_in_flight";
-
 /// All situations.
 pub(crate) const SITUATIONS: &[Situation] = &[
     Situation {
         name: "read_at_deposed_leader",
         about: "a read was sent to a leader that was still isolated after its successor's first write",
         needs_leader: true,
+        needs_total_outage: false,
         nodes_min: 2,
         needs: &[ISOLATIONS],
         count: reads_at_deposed_leaders,
@@ -103,6 +103,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "read_at_paused_leader",
         about: "a read waited at a paused leader until it was resumed",
         needs_leader: true,
+        needs_total_outage: false,
         nodes_min: 1,
         needs: &[&[Effect::Pause]],
         count: reads_at_paused_leaders,
@@ -111,6 +112,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "write_at_isolated_leader",
         about: "a write was sent to a leader that was cut off",
         needs_leader: true,
+        needs_total_outage: false,
         nodes_min: 2,
         needs: &[&[Effect::Cut]],
         count: writes_at_isolated_leaders,
@@ -119,6 +121,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "short_leadership",
         about: "a leader lasted less than T",
         needs_leader: true,
+        needs_total_outage: false,
         nodes_min: 2,
         needs: &[OUTAGES],
         count: short_leaderships,
@@ -127,6 +130,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "restart_during_election",
         about: "a node restarted during an election",
         needs_leader: true,
+        needs_total_outage: false,
         nodes_min: 2,
         needs: &[ENDS],
         count: restarts_during_elections,
@@ -135,14 +139,16 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "crash_after_acknowledgement",
         about: "a crash came within 10 ms of an acknowledgement",
         needs_leader: false,
+        needs_total_outage: false,
         nodes_min: 1,
         needs: &[&[Effect::Crash]],
         count: crashes_after_acknowledgements,
     },
     Situation {
-        name: TOTAL_OUTAGE,
+        name: "all_down_with_writes_in_flight",
         about: "all nodes were down at once, with writes in flight",
         needs_leader: false,
+        needs_total_outage: true,
         nodes_min: 1,
         needs: &[&[Effect::Crash]],
         count: total_outages,
@@ -151,6 +157,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "crash_with_slow_disk",
         about: "a node crashed while its disk was slow or stalled",
         needs_leader: false,
+        needs_total_outage: false,
         nodes_min: 1,
         needs: &[&[Effect::Crash], &[Effect::SlowDisk]],
         count: crashes_with_slow_disks,
@@ -159,6 +166,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "lagging_node_needed",
         about: "a majority needed a node that had lagged",
         needs_leader: false,
+        needs_total_outage: false,
         nodes_min: 3,
         needs: &[OUTAGES],
         count: lagging_nodes_needed,
@@ -167,6 +175,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "crash_during_catch_up",
         about: "a node that had lagged crashed within T of its return",
         needs_leader: false,
+        needs_total_outage: false,
         nodes_min: 2,
         needs: &[&[Effect::Crash]],
         count: crashes_during_catch_up,
@@ -175,6 +184,7 @@ pub(crate) const SITUATIONS: &[Situation] = &[
         name: "removal_while_cut_off",
         about: "a member was removed while it was cut off",
         needs_leader: false,
+        needs_total_outage: false,
         nodes_min: 3,
         needs: &[&[Effect::Removal], &[Effect::Cut]],
         count: removals_while_cut_off,

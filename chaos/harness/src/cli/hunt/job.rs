@@ -21,7 +21,7 @@ use crate::shrink::episodes;
 use crate::sim;
 use crate::verdict::Exploration;
 
-/// The episodes of a run take about this many times `T`. Then a new cluster, with other settings, is worth its start.
+/// A run draws the episodes of a scenario that lasts this many times `T`. Then a new cluster, with other settings, is worth its start.
 const RUN_LENGTH: u32 = 100;
 /// The load of a run gets at most a quarter of the hunt, so that a slow store meets several settings; but it may always have this long.
 const LOAD_ALLOWANCE: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use record::SituationCount;
 
 use super::super::selection::SelectedScenario;
 use super::job::draw;
-use crate::analysis::situations::{Effect, SITUATIONS, Situation, TOTAL_OUTAGE};
+use crate::analysis::situations::{Effect, SITUATIONS, Situation};
 use crate::fault::capability_for;
 use crate::store::{Capability, Store};
 
@@ -62,7 +62,7 @@ fn obstacle(situation: &Situation, store: &Store, nodes: u32, effects: &BTreeSet
     let survives_total_outages = store
         .file()
         .is_none_or(|file| file.episodes.survives_total_outages);
-    if situation.name == TOTAL_OUTAGE && !survives_total_outages {
+    if situation.needs_total_outage && !survives_total_outages {
         return Some("the store file says `survives_total_outages: false`".to_owned());
     }
     if nodes < situation.nodes_min {
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn only_a_store_that_survives_a_total_outage_is_expected_to_meet_one() {
-        let situation = SITUATIONS.iter().find(|one| one.name == TOTAL_OUTAGE).unwrap();
+        let situation = SITUATIONS.iter().find(|one| one.needs_total_outage).unwrap();
         let excluded = Store::names().into_iter().filter(|name| {
             let store = Store::built_in(name).unwrap();
             obstacle(situation, &store, 3, &[Effect::Crash].into()).is_some()
