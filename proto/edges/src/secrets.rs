@@ -231,7 +231,14 @@ fn yaml_scalar<'a>(line: &'a str, value: &'a str) -> &'a str {
     if !before.contains(['{', '[']) || value.starts_with(QUOTES) {
         return value;
     }
-    let entry = value.split(", ").next().unwrap_or(value);
+    // In a map, what follows a comma is the rest of the secret unless it has a key.
+    let is_in_map = before.rfind('{') > before.rfind('[');
+    let mut commas = value
+        .match_indices(", ")
+        .map(|(at, comma)| (at, &value[at + comma.len()..]));
+    let has_key = |after: &str| after.split(", ").next().is_some_and(|entry| entry.contains(": "));
+    let end = commas.find(|(_, after)| !is_in_map || has_key(after));
+    let entry = end.map_or(value, |(at, _)| &value[..at]);
     entry.trim_end_matches(['}', ']', ' '])
 }
 
@@ -300,6 +307,7 @@ mod tests {
                 "command: ['--password={with.pw}', a]",
                 "command: ['--password={with.pw}', a]",
             ),
+            ("a: { password: b, c, user: d }", "a: { password: ****, user: d }"),
             ("token: [abc, def]", "token: **********"),
             ("password: '{x}!y'", "password: '*****'"),
             ("command: [a, --password, word]", "command: [a, --password, ****]"),

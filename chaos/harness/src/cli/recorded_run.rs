@@ -65,14 +65,24 @@ impl Secrets<'_> {
 impl SecretArgs {
     /// Returns an error message for a setting that is no secret, because that would make it another run.
     pub(super) fn secrets(&self) -> Result<Secrets<'_>, String> {
+        let settings = self
+            .with
+            .iter()
+            .map(|(name, value)| (format!("--with {name}"), value));
+        let arguments = self
+            .node_arguments
+            .iter()
+            .map(|value| ("--node-arg".to_owned(), value));
+        if let Some((option, _)) = settings.chain(arguments).find(|(_, value)| value.contains(MASK)) {
+            return Err(format!(
+                "error: `{option}` has {MASK} in it; put the password or token of the run in its place"
+            ));
+        }
         match self
             .with
             .iter()
             .find(|(name, value)| mask_setting(name, value) == *value)
         {
-            Some((name, value)) if value.contains(MASK) => Err(format!(
-                "error: `--with {name}` has {MASK} in it; put the password or token of the run in its place"
-            )),
             Some((name, _)) => Err(format!(
                 "error: `{name}` is no password or token, so the record has it; to change it, use `chaos run` with the {SCENARIO_FILE} of the run"
             )),
@@ -80,6 +90,28 @@ impl SecretArgs {
                 settings: &self.with,
                 node_arguments: &self.node_arguments,
             }),
+        }
+    }
+}
+
+impl Secrets<'_> {
+    /// The arguments that the nodes of a run had, from those in its record. Returns the reason if these secrets do not complete them.
+    fn unmasked(&self, recorded: &[String]) -> Result<Vec<String>, String> {
+        if mask_options(self.node_arguments) == recorded {
+            Ok(self.node_arguments.to_vec())
+        } else if !self.node_arguments.is_empty() {
+            let recorded = reports::shell_command(recorded);
+            Err(printable(&format!(
+                "its nodes had other arguments than --node-arg gives: [{recorded}]"
+            ))
+            .to_string())
+        } else if recorded.iter().any(|argument| argument.contains(MASK)) {
+            Err(
+                "a password or token in --node-arg was not recorded; give each --node-arg of the run again"
+                    .to_owned(),
+            )
+        } else {
+            Ok(recorded.to_vec())
         }
     }
 }
@@ -117,31 +149,9 @@ impl RecordedRun {
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let mut arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
-        if secrets
-            .node_arguments
-            .iter()
-            .any(|argument| argument.contains(MASK))
-        {
-            return Err(refuse(&format!(
-                "--node-arg has {MASK} in it; put the password or token of the run in its place"
-            )));
-        }
-        if mask_options(secrets.node_arguments) == arguments.node_arguments {
-            arguments.node_arguments = secrets.node_arguments.to_vec();
-        } else if !secrets.node_arguments.is_empty() {
-            let recorded = reports::shell_command(&arguments.node_arguments);
-            return Err(refuse(&printable(&format!(
-                "its nodes had other arguments than --node-arg gives: [{recorded}]"
-            ))));
-        } else if arguments
-            .node_arguments
-            .iter()
-            .any(|argument| argument.contains(MASK))
-        {
-            return Err(refuse(
-                "a password or token in --node-arg was not recorded; give each --node-arg of the run again",
-            ));
-        }
+        arguments.node_arguments = secrets
+            .unmasked(&arguments.node_arguments)
+            .map_err(|why| refuse(&why))?;
         // Earlier releases recorded the watches, scans and sessions that their simulator left out.
         if arguments.engine == Engine::Sim && !folder.file(OBSERVATIONS_FILE).is_file() {
             let workload = &mut scenario.workload;
