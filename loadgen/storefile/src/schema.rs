@@ -15,7 +15,7 @@ pub fn schema() -> Value {
         .into_root_schema_for::<Definition>()
         .to_value();
     schema["title"] = json!("Store file");
-    schema["patternProperties"] = json!({ "^x-": {} });
+    hosts::yaml::allow_extensions(&mut schema);
     let guarantees = schema["properties"]["guarantees"].clone();
     schema["properties"]["promises"] = guarantees;
     schema["properties"]["promises"]["description"] = json!("Another name for `guarantees`.");

@@ -160,7 +160,7 @@ impl Scenario {
             .into_generator()
             .into_root_schema_for::<Scenario>();
         let mut schema = schema.to_value();
-        schema["patternProperties"] = serde_json::json!({ "^x-": {} });
+        hosts::yaml::allow_extensions(&mut schema);
         schema
     }
 

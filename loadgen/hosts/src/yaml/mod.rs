@@ -8,6 +8,7 @@ mod problem;
 mod shape;
 mod unknown_word;
 
+pub use extensions::allow_extensions;
 pub use location::{Location, Spanned};
 pub use nearest::nearest;
 pub use parse::{parse_yaml, read_yaml};
