@@ -270,6 +270,12 @@ mod tests {
     }
 
     #[test]
+    fn an_address_is_refused_with_the_name_to_write() {
+        let error = Store::named("etcd://127.0.0.1:2379").unwrap_err();
+        assert!(error.contains("takes no address: write `etcd`"), "{error}");
+    }
+
+    #[test]
     fn a_command_with_a_nul_is_refused() {
         let text = scenario(r#"{ command: ["my\0store", tiny.yaml] }"#);
         let error = Scenario::parse("a.yaml", &text).unwrap_err().to_string();

@@ -72,6 +72,11 @@ impl Within {
         self == Within::MEASURED || self == Within::ADAPTIVE
     }
 
+    /// Ten seconds in place of a sentinel, for messages and verdicts. Draws of faults depend on the exact value.
+    pub(crate) fn without_sentinel(self) -> Within {
+        if self.is_measured() { Within::DEFAULT } else { self }
+    }
+
     /// The deadline, if there is one.
     pub fn deadline(self) -> Option<Duration> {
         match self {
@@ -330,5 +335,27 @@ impl<'de> Deserialize<'de> for Within {
         }
 
         deserializer.deserialize_any(WithinVisitor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sentinel_is_shown_as_ten_seconds() {
+        for within in [Within::MEASURED, Within::ADAPTIVE] {
+            assert_eq!(within.without_sentinel(), Within::DEFAULT);
+        }
+    }
+
+    #[test]
+    fn a_rate_may_have_a_prefix_and_needs_its_unit() {
+        for (text, rate) in [("400/s", 400.0), ("1k/s", 1000.0), ("2.5k/s", 2500.0)] {
+            assert_eq!(text.parse(), Ok(Rate(rate)));
+        }
+        for text in ["1k", "k/s", "1x/s"] {
+            assert_eq!(text.parse::<Rate>(), Err(not_in_form(text, RATE_FORM)));
+        }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Deadlines {
 impl RunRecord {
     /// The deadline of `recovers_within`; absent if that check is off.
     pub(crate) fn recovery_limit(&self, scenario: &Scenario) -> Option<Duration> {
-        let written = scenario.checks.recovers_within.deadline()?;
+        let written = scenario.checks.recovers_within.without_sentinel().deadline()?;
         Some(
             self.deadlines
                 .as_ref()
@@ -34,7 +34,7 @@ impl RunRecord {
 
     /// The deadline of `converges`; absent if that check is off.
     pub(crate) fn convergence_limit(&self, scenario: &Scenario) -> Option<Duration> {
-        let written = scenario.checks.converges.deadline()?;
+        let written = scenario.checks.converges.without_sentinel().deadline()?;
         Some(
             self.deadlines
                 .as_ref()

@@ -261,7 +261,7 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
 /// Warns if the run ends before the recovery deadline, because the deadline can then be met but not missed.
 fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     // A paced load goes on until the deadline.
-    let deadline = scenario.checks.recovers_within.deadline();
+    let deadline = scenario.checks.recovers_within.without_sentinel().deadline();
     let Some(deadline) = deadline.filter(|_| !scenario.measures_deadlines()) else {
         return;
     };
