@@ -121,25 +121,11 @@ check() {
     }
 }
 
-# exits_with CODE COMMAND…
+# exits_with CODE[,CODE…] COMMAND…
 exits_with() {
     local code=0
     "${@:2}" || code=$?
-    [ "$code" -eq "$1" ] || { echo "error: exit code $code instead of $1 from: ${*:2}" >&2; return 1; }
-}
-
-# Runs `chaos` with new seeds. With a few of them a fault has no effect, which is inconclusive.
-finds_nothing() {
-    local code=0
-    "$@" || code=$?
-    [ "$code" -eq 0 ] || [ "$code" -eq 4 ]
-}
-
-# Runs `chaos` on a store that may show an anomaly.
-decides() {
-    local code=0
-    "$@" || code=$?
-    [ "$code" -le 1 ]
+    [[ ",$1," == *",$code,"* ]] || { echo "error: exit code $code instead of $1 from: ${*:2}" >&2; return 1; }
 }
 
 # contains FILE TEXT
