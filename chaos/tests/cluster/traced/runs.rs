@@ -54,8 +54,10 @@ pub(crate) fn assert_proven(scratch: &Scratch, output: &Output) {
 
 fn assert_caught(bug: &str, steps: &str, named: &str) {
     let scratch = Scratch::new();
+    // A bug may lose a single write, and a later one to its key would hide that.
+    let scenario = scenario(&[steps]).replace("fresh_keys: 90%", "fresh_keys: 100%");
     let output = scratch.run(
-        &scratch.write(&scenario(&[steps])),
+        &scratch.write(&scenario),
         &["--target", STORE, "--with", &format!("bug={bug}")],
     );
     let printed = printed(&output, 1);
