@@ -108,8 +108,11 @@ impl Core {
             // The disk has lost this term, and with it any vote in it. A vote for itself keeps the node from giving another.
             self.set_hard_state(known_in, Some(self.config.id));
         }
-        if has_entry {
-            self.log.commit_to(last.index);
+        // An earlier entry of the same term is from the same leader, so it is committed too. Only applied entries can be compared with
+        // the state in a snapshot, and this node may have their last copy.
+        let kept = self.log.find_conflict_by_term(last.term, last.index);
+        if kept.term == last.term {
+            self.log.commit_to(kept.index);
         }
         self.lost_commit = (!has_entry && last.index > self.log.commit()).then_some(last);
         self.lost_commit.is_some() && self.recover_until(last)

@@ -1,8 +1,11 @@
 //! A node recognises a leader that lacks its committed entries, wherever the logs diverge.
 
 use bytes::Bytes;
+use prost::Message as _;
+use proto::storage::{Command, Put, command::Kind};
 
 use super::cluster::id;
+use crate::kv::Store;
 use crate::raft::{
     AppendRequest, Committed, Config, Contradiction, Core, Entry, HardState, Heartbeat, Index, Message,
     Output, Position, Recovered, RoleKind, SnapshotMeta, Term, VoteRequest,
@@ -57,6 +60,45 @@ fn append(term: Term, prev: Position, terms: &[Term], payload: &'static str) -> 
     })
 }
 
+/// Like `restarted`, but the node knows that entry 20 of term 3 was committed.
+fn after_a_loss() -> Core {
+    let mut core = restarted();
+    core.restore_commit(Committed {
+        last: at(3, 20),
+        known_in: 3,
+    });
+    core
+}
+
+/// A log in which each entry puts a key.
+fn puts(terms_and_keys: &[(Term, &str)]) -> Vec<Entry> {
+    let entry = |(&(term, key), index): (&(Term, &str), Index)| {
+        let put = Put {
+            key: key.to_owned(),
+            value: Bytes::from("v"),
+        };
+        let command = Command {
+            kind: Some(Kind::Put(put)),
+            ..Command::default()
+        };
+        Entry {
+            term,
+            index,
+            payload: command.encode_to_vec().into(),
+            ..Entry::default()
+        }
+    };
+    terms_and_keys.iter().zip(1..).map(entry).collect()
+}
+
+fn state_after(entries: &[Entry]) -> Store {
+    let mut store = Store::default();
+    for entry in entries {
+        store.apply(entry);
+    }
+    store
+}
+
 #[test]
 fn a_leader_that_lacks_committed_entries_is_recognised() {
     let terms = |found, committed| Some(Contradiction::Terms { found, committed });
@@ -94,17 +136,18 @@ fn a_correct_leader_and_a_deposed_one_contradict_nothing() {
 fn a_commit_index_is_restored_only_for_the_log_that_it_belongs_to() {
     let committed = node().committed().unwrap();
     assert_eq!((committed.last, committed.known_in), (at(3, 13), 3));
-    for (last, known_in, is_lost) in [
-        (at(3, 15), 3, true),
-        (at(2, 13), 3, true),
-        (at(4, 13), 4, true),
-        (at(1, 5), 3, false),
+    for (last, known_in, is_lost, commit) in [
+        (at(3, 15), 3, true, 14),
+        (at(2, 13), 3, true, 11),
+        (at(4, 13), 4, true, 10),
+        (at(4, 20), 4, true, 10),
+        (at(1, 5), 3, false, 10),
     ] {
         let mut core = restarted();
         assert_eq!(core.restore_commit(Committed { last, known_in }), is_lost);
         assert_eq!(core.recovering_until, is_lost.then_some(last));
         assert_eq!(core.committed().is_none(), is_lost, "the record of a loss stays");
-        assert_eq!(core.commit(), 10, "{last:?} in {known_in}");
+        assert_eq!(core.commit(), commit, "{last:?} in {known_in}");
     }
 }
 
@@ -125,6 +168,45 @@ fn a_leader_that_lacks_a_committed_entry_is_recognised_although_this_log_has_los
     ] {
         let found = core.contradiction_in(&append(4, prev, sent, "own"));
         assert_eq!(found, expected, "{prev:?} {sent:?}");
+    }
+}
+
+#[test]
+fn a_snapshot_that_ends_where_a_lost_entry_rules_it_out_is_recognised() {
+    let committed = at(3, 20);
+    for found in [at(4, 16), at(4, 20)] {
+        let expected = Contradiction::Terms { found, committed };
+        assert_eq!(after_a_loss().contradiction_at(4, found), Some(expected));
+    }
+}
+
+#[test]
+fn a_snapshot_of_a_later_term_is_compared_with_the_entries_that_outlasted_a_loss() {
+    let sound = [(1, "a"), (1, "b"), (1, "c"), (2, "d")];
+    let lacks_writes = [(1, "a"), (2, "d"), (2, "e"), (2, "f")];
+    let replaced_uncommitted = [(1, "a"), (2, "d"), (2, "e"), (3, "f")];
+    for (lost, leader, expected) in [
+        (at(1, 3), sound, None),
+        (at(1, 3), lacks_writes, Some(2)),
+        // An entry of another term does not show that the second entry was committed.
+        (at(2, 3), replaced_uncommitted, None),
+    ] {
+        let recovered = Recovered {
+            hard_state: HardState { term: 2, vote: None },
+            entries: puts(&sound[..2]),
+            ..Recovered::default()
+        };
+        let mut core = Core::new(Config::new(id(3), 3, 1), recovered);
+        assert!(core.restore_commit(Committed {
+            last: lost,
+            known_in: 2
+        }));
+        let mut output = Output::default();
+        core.poll(&mut output);
+        let log = puts(&leader);
+        assert_eq!(core.contradiction_at(3, log[3].position()), None, "{leader:?}");
+        let found = state_after(&output.apply).divergence(&state_after(&log));
+        assert_eq!(found, expected, "{leader:?}");
     }
 }
 
