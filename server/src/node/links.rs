@@ -64,10 +64,11 @@ impl Driver {
             } => drop(wanted.send(self.wants_snapshot(peer, term, last))),
             LinkEvent::SnapshotLoaded {
                 peer,
+                last,
                 store,
                 admitted,
             } => {
-                let _ = admitted.send(self.admit_state(peer, &store).map(|()| store));
+                let _ = admitted.send(self.admit_state(peer, last, &store).map(|()| store));
             }
             // If the sender of the snapshot is gone, the replica installs it anyway.
             LinkEvent::SnapshotReceived {

@@ -40,13 +40,27 @@ impl Driver {
         self.admit(peer, found.map(|found| found.to_string()))
     }
 
-    /// Like [`Self::admit_request`], for the state in a snapshot, before it replaces the one on disk.
-    pub(super) fn admit_state(&mut self, peer: NodeId, state: &Store) -> Result<(), Status> {
+    /// Like [`Self::admit_request`], for the state in a snapshot that ends at `last`, before it replaces the one on disk.
+    pub(super) fn admit_state(&mut self, peer: NodeId, last: Position, state: &Store) -> Result<(), Status> {
         let found = self.replica.store().divergence(state).map(|index| {
-            let last = state.applied();
-            format!("has a snapshot up to entry {last} that disagrees with this node about the write of entry {index}")
+            let end = last.index;
+            format!("has a snapshot up to entry {end} that disagrees with this node about the write of entry {index}")
         });
-        self.admit(peer, found)
+        self.admit(peer, found)?;
+        // Not after the installation: once the snapshot is on disk, a restart no longer sees the loss.
+        if let Some(lost) = self.replica.core().unverifiable_in(last) {
+            tracing::warn!(
+                peer = self.parts.members.name_and_address(peer).0,
+                "cannot verify that the leader has entry {} of term {}, which was committed and which this node has lost: its snapshot \
+                 ends at entry {} of term {}, and does not show earlier terms. This node accepts the snapshot. If a majority has lost \
+                 data or was started from older copies, acknowledged writes may be missing; otherwise none are",
+                lost.index,
+                lost.term,
+                last.index,
+                last.term
+            );
+        }
+        Ok(())
     }
 
     fn admit(&mut self, peer: NodeId, contradiction: Option<String>) -> Result<(), Status> {

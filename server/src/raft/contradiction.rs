@@ -77,6 +77,17 @@ impl Core {
         (term >= self.term()).then_some(Contradiction::Terms { found, committed })
     }
 
+    /// The committed entry that this node has lost, if a snapshot that ends at `last` would replace it without showing whether it
+    /// contains it. A snapshot names only its last entry, and one of a later term and index can follow any entry. That is no
+    /// contradiction: a correct leader sends the same.
+    pub(crate) fn unverifiable_in(&self, last: Position) -> Option<Position> {
+        self.lost_commit.filter(|lost| {
+            let is_missing =
+                lost.index > self.log.commit() && self.log.term_at(lost.index) != Some(lost.term);
+            is_missing && last.index > lost.index && last.term > lost.term
+        })
+    }
+
     /// Takes this node out of the protocol for good: it follows no leader, and neither votes nor campaigns.
     pub(crate) fn quarantine(&mut self) {
         self.is_quarantined = true;

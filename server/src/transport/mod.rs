@@ -109,6 +109,7 @@ pub(crate) enum LinkEvent {
     /// A snapshot is complete, and has not replaced the stored one yet. The reply returns the state if the snapshot is admitted.
     SnapshotLoaded {
         peer: NodeId,
+        last: Position,
         store: Box<Store>,
         admitted: oneshot::Sender<Result<Box<Store>, Status>>,
     },

@@ -211,6 +211,38 @@ fn a_snapshot_of_a_later_term_is_compared_with_the_entries_that_outlasted_a_loss
 }
 
 #[test]
+fn a_snapshot_that_may_contain_a_lost_entry_is_accepted_and_the_entry_is_named_unless_it_is_verified() {
+    let lost = at(3, 20);
+    for (last, unverifiable, recovers) in [
+        (at(3, 16), None, false),
+        (at(3, 20), None, true),
+        (at(3, 50), None, true),
+        (at(4, 21), Some(lost), true),
+    ] {
+        let mut core = after_a_loss();
+        assert_eq!(core.contradiction_at(4, last), None, "{last:?}");
+        assert_eq!(core.unverifiable_in(last), unverifiable, "{last:?}");
+        let snapshot = SnapshotMeta {
+            last,
+            configuration: None,
+        };
+        assert_eq!(core.install(id(1), 4, snapshot), Ok(true));
+        assert_eq!(core.suspect().is_none(), recovers, "{last:?}");
+        let in_next_snapshot = core.unverifiable_in(at(4, 90));
+        assert_eq!(in_next_snapshot, (!recovers).then_some(lost), "{last:?}");
+    }
+}
+
+#[test]
+fn a_node_that_has_its_committed_entries_has_nothing_to_verify() {
+    assert_eq!(node().unverifiable_in(at(4, 50)), None);
+    let mut core = after_a_loss();
+    let lost_entries = append(4, at(3, 14), &[3; 6], "own");
+    core.receive_request(id(1), lost_entries).unwrap();
+    assert_eq!(core.unverifiable_in(at(4, 50)), None);
+}
+
+#[test]
 fn a_node_that_has_lost_a_term_gives_no_second_vote_in_it() {
     let mut core = restarted();
     core.restore_commit(Committed {

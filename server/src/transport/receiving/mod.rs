@@ -149,6 +149,7 @@ impl Transfer {
         let store = self
             .ask_node(|admitted| LinkEvent::SnapshotLoaded {
                 peer,
+                last,
                 store,
                 admitted,
             })
