@@ -3,7 +3,6 @@
 //! An empty operation has two bytes, and takes over a hundred in memory. To decode a message full of them would take longer than an
 //! election timeout.
 
-use super::unary::PREFIX_BYTES;
 use crate::grpc::BATCH_OPERATIONS_MAX;
 
 /// The tag of `BatchRequest.operations`: field 1, with a length.
@@ -20,12 +19,9 @@ enum Part {
     Value(u64),
 }
 
-/// The position in a stream of `BatchRequest`s. It notices no mistakes: the decoder does.
+/// The position in one `BatchRequest`. It notices no mistakes: the decoder does.
 #[derive(Default)]
 pub(super) struct OperationCount {
-    prefix: Vec<u8>,
-    /// The bytes of the current message that are still to come; 0 between messages.
-    left: usize,
     part: Part,
     /// The value and the number of bits of an unfinished varint.
     varint: (u64, u32),
@@ -33,23 +29,13 @@ pub(super) struct OperationCount {
 }
 
 impl OperationCount {
-    /// Whether a message has had too many operations.
-    pub(super) fn is_exceeded(&self) -> bool {
-        self.operations > BATCH_OPERATIONS_MAX
-    }
-
-    /// Takes the next data of the stream. Returns how many of its bytes come before the first operation that is too many.
+    /// Takes the next data of the message. Returns how many of its bytes come before the first operation that is too many.
     pub(super) fn admit(&mut self, all: &[u8]) -> usize {
         let mut data = all;
         while let Some(&byte) = data.first() {
             let taken = match self.part {
-                _ if self.left == 0 => {
-                    self.take_prefix(byte);
-                    data = &data[1..];
-                    continue;
-                }
                 Part::Value(bytes) => {
-                    let taken = bytes.min(data.len().min(self.left) as u64);
+                    let taken = bytes.min(data.len() as u64);
                     self.part = Part::value(bytes - taken);
                     taken as usize
                 }
@@ -58,22 +44,12 @@ impl OperationCount {
                     1
                 }
             };
-            if self.is_exceeded() {
+            if self.operations > BATCH_OPERATIONS_MAX {
                 break;
             }
-            (data, self.left) = (&data[taken..], self.left - taken);
+            data = &data[taken..];
         }
         all.len() - data.len()
-    }
-
-    fn take_prefix(&mut self, byte: u8) {
-        self.prefix.push(byte);
-        if let Ok([_, length @ ..]) = <[u8; PREFIX_BYTES]>::try_from(&self.prefix[..]) {
-            *self = OperationCount {
-                left: u32::from_be_bytes(length) as usize,
-                ..OperationCount::default()
-            };
-        }
     }
 
     fn take_varint(&mut self, byte: u8) {
@@ -117,6 +93,8 @@ mod tests {
     use proto::raft::{BatchGet, BatchRequest, Operation, operation};
 
     use super::*;
+    use crate::run::methods::Method;
+    use crate::run::request_limits::{RequestLimits, Unfinished};
 
     /// A message with unknown fields of every type, a read for each size of a key, and almost as many empty operations as are allowed.
     /// The fields and keys are full of what looks like a tag.
@@ -152,18 +130,14 @@ mod tests {
             piece in 1_usize..400,
         ) {
             let stream: Vec<u8> = messages.iter().flat_map(|sizes| message(sizes)).collect();
-            let mut count = OperationCount::default();
-            let mut admitted = 0;
-            for data in stream.chunks(piece) {
-                if !count.is_exceeded() {
-                    admitted += count.admit(data);
-                }
-            }
+            let mut limits = RequestLimits::new(Method::of("/raft.KeyValueService/Batch"), Unfinished::default());
+            let admitted: usize = stream.chunks(piece).map(|data| limits.admit(data)).sum();
+            let is_refused = limits.refusal().is_some();
             let valid = messages.iter().take_while(|sizes| sizes.len() <= 5).count();
             let bytes_of = |count| messages.iter().take(count).map(|sizes| message(sizes).len()).sum::<usize>();
-            prop_assert_eq!(count.is_exceeded(), valid < messages.len());
+            prop_assert_eq!(is_refused, valid < messages.len());
             prop_assert!(admitted >= bytes_of(valid), "earlier messages are whole");
-            prop_assert!(!count.is_exceeded() || admitted < bytes_of(valid + 1));
+            prop_assert!(!is_refused || admitted < bytes_of(valid + 1));
         }
     }
 }

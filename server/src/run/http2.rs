@@ -19,6 +19,7 @@ use super::dispatch::Dispatch;
 use super::keep_alive::Activity;
 use super::methods::{Method, Responses};
 use super::read_quota::{BYTES_PER_POLL, ReadQuota};
+use super::request_limits::{RequestLimits, Unfinished};
 use super::streams::{self, RegularCall, RequestBody};
 use super::unary::{Call, UnaryCalls, only_message};
 use crate::grpc::deadline::Deadline;
@@ -46,6 +47,7 @@ where
         unary: UnaryCalls::new(service.handler.clone(), unary_backlog.clone()),
         unary_backlog,
         stream_backlog: Backlog::of_streams(&service.burst),
+        unfinished: Unfinished::default(),
         quota: ReadQuota::default(),
         activity: Activity::default(),
         service,
@@ -104,6 +106,7 @@ struct Calls<P> {
     unary: UnaryCalls,
     unary_backlog: Backlog,
     stream_backlog: Backlog,
+    unfinished: Unfinished,
     quota: ReadQuota,
     activity: Activity,
 }
@@ -170,7 +173,8 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
                 Responses::StreamOfValues => Some(self.stream_backlog.clone()),
             },
         };
-        let body = RequestBody::new(first, rest, method, self.activity.clone());
+        let limits = RequestLimits::new(method, self.unfinished.clone());
+        let body = RequestBody::new(first, rest, limits, self.activity.clone());
         tokio::spawn(call.answer(Request::from_parts(head, body), reply));
     }
 }

@@ -21,7 +21,7 @@ pub(super) enum Responses {
 pub(super) struct Method {
     /// A method of this project whose request is one message. Its handler runs only when all of that is decoded.
     pub(super) takes_one_message: bool,
-    /// The limit of that message.
+    /// The limit of each message of its request.
     pub(super) request_bytes_max: usize,
     /// Whether its request is a stream of batches.
     pub(super) takes_batches: bool,
@@ -36,10 +36,15 @@ pub(super) struct Method {
 impl Method {
     pub(super) fn of(path: &str) -> Method {
         let name = path.strip_prefix("/raft.KeyValueService/");
-        let is_own = path.starts_with("/raft.") && !path.starts_with("/raft.peer.");
+        let is_of_peers = path.starts_with("/raft.peer.");
+        let is_own = path.starts_with("/raft.") && !is_of_peers;
         Method {
             takes_one_message: is_own && name != Some("Batch"),
-            request_bytes_max: name.map_or(TONIC_REQUEST_BYTES_MAX, |_| REQUEST_BYTES_MAX),
+            request_bytes_max: match name {
+                Some(_) => REQUEST_BYTES_MAX,
+                None if is_of_peers => crate::FRAME_BYTES_MAX,
+                None => TONIC_REQUEST_BYTES_MAX,
+            },
             takes_batches: name == Some("Batch"),
             operation: match name {
                 Some("Get" | "Scan") => Some(Operation::Read),

@@ -13,6 +13,7 @@ mod methods;
 mod missing_data;
 mod opening;
 mod read_quota;
+mod request_limits;
 mod serving;
 mod streams;
 mod unary;

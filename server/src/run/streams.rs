@@ -15,12 +15,10 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::{Code, Status};
 
 use super::backlog::Backlog;
-use super::batch_limit::OperationCount;
 use super::dispatch::Dispatch;
 use super::keep_alive::Activity;
 use super::methods::{Method, Responses};
-use super::unary::PREFIX_BYTES;
-use crate::grpc::BATCH_OPERATIONS_MAX;
+use super::request_limits::RequestLimits;
 use crate::grpc::deadline::{Deadline, until};
 
 /// The body of a request.
@@ -28,10 +26,7 @@ pub(super) struct RequestBody {
     /// What was read before the call took this path.
     first: Option<Result<Bytes, h2::Error>>,
     rest: RecvStream,
-    /// Set if the request may have only one message.
-    only_message: Option<MessageEnd>,
-    /// Set if the request is a stream of batches.
-    batches: Option<OperationCount>,
+    limits: RequestLimits,
     activity: Activity,
 }
 
@@ -39,55 +34,21 @@ impl RequestBody {
     pub(super) fn new(
         first: Option<Result<Bytes, h2::Error>>,
         rest: RecvStream,
-        method: Method,
+        limits: RequestLimits,
         activity: Activity,
     ) -> RequestBody {
         RequestBody {
             first,
             rest,
-            only_message: method.takes_one_message.then(MessageEnd::default),
-            batches: method.takes_batches.then(OperationCount::default),
+            limits,
             activity,
         }
     }
 
-    /// Refuses or cuts the next data of the request if it takes the request beyond a limit.
-    fn admit(&mut self, mut data: Bytes) -> Result<Frame<Bytes>, Status> {
-        if self
-            .only_message
-            .as_mut()
-            .is_some_and(|end| end.is_passed_by(&data))
-        {
-            return Err(Status::unimplemented(
-                "this method takes one message, and the request has more",
-            ));
-        }
-        if let Some(count) = &mut self.batches {
-            data.truncate(count.admit(&data));
-        }
-        Ok(Frame::data(data))
-    }
-
-    fn has_too_many_operations(&self) -> bool {
-        self.batches.as_ref().is_some_and(OperationCount::is_exceeded)
-    }
-}
-
-/// Finds the end of the first message of a request. tonic would execute that message, and ignore the rest.
-#[derive(Default)]
-struct MessageEnd {
-    prefix: [u8; PREFIX_BYTES],
-    received: usize,
-}
-
-impl MessageEnd {
-    /// Takes the next data of the request. Returns true if it goes beyond the message.
-    fn is_passed_by(&mut self, data: &[u8]) -> bool {
-        let missing = self.prefix.iter_mut().skip(self.received);
-        missing.zip(data).for_each(|(place, byte)| *place = *byte);
-        self.received += data.len();
-        let [_, length @ ..] = self.prefix;
-        self.received.saturating_sub(PREFIX_BYTES) > u32::from_be_bytes(length) as usize
+    /// Cuts the next data of the request where it goes beyond a limit. The refusal follows as the next frame.
+    fn admit(&mut self, mut data: Bytes) -> Frame<Bytes> {
+        data.truncate(self.limits.admit(&data));
+        Frame::data(data)
     }
 }
 
@@ -99,9 +60,8 @@ impl HttpBody for RequestBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        if self.has_too_many_operations() {
-            let text = format!("a batch has at most {BATCH_OPERATIONS_MAX} operations");
-            return Poll::Ready(Some(Err(Status::invalid_argument(text))));
+        if let Some(refusal) = self.limits.refusal() {
+            return Poll::Ready(Some(Err(refusal)));
         }
         let next = match self.first.take() {
             Some(first) => Some(first),
@@ -111,12 +71,12 @@ impl HttpBody for RequestBody {
         Poll::Ready(match next {
             // An early end, and no failure (RFC 9113 §8.1).
             Some(Err(error)) if error.reason() == Some(Reason::NO_ERROR) => None,
-            next => next.map(|data| self.admit(data?)),
+            next => next.map(|data| Ok(self.admit(data?))),
         })
     }
 
     fn is_end_stream(&self) -> bool {
-        self.first.is_none() && self.rest.is_end_stream() && !self.has_too_many_operations()
+        self.first.is_none() && self.rest.is_end_stream() && self.limits.refusal().is_none()
     }
 }
 
@@ -232,7 +192,12 @@ impl RegularCall {
 
 /// The error of a request that tonic has not passed to a handler. A handler that may have changed something gives these codes an outcome.
 fn decoding_error(headers: &HeaderMap) -> Option<Status> {
-    let codes = [Code::Internal, Code::Unimplemented, Code::OutOfRange];
+    let codes = [
+        Code::Internal,
+        Code::Unimplemented,
+        Code::OutOfRange,
+        Code::ResourceExhausted,
+    ];
     Status::from_header_map(headers)
         .filter(|error| codes.contains(&error.code()) && !headers.contains_key(metadata::OUTCOME))
 }

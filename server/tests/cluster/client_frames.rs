@@ -5,6 +5,8 @@ use crate::common::calls::{self, put, serving_node};
 use crate::common::{WAIT_LIMIT, client, timed};
 use crate::process::cluster_that_hangs;
 use bytes::Bytes;
+use futures_util::future::{join_all, select_all};
+use h2::SendStream;
 use h2::client::{ResponseFuture, SendRequest};
 use nix::sys::signal::Signal;
 use prost::Message as _;
@@ -256,11 +258,83 @@ async fn responses_that_nobody_reads_are_not_encoded() {
     let grown = peak_memory(node.pid()) - before;
     assert!(grown < CALLS as u64 * 2 / 3, "{grown} MiB");
 
-    let read = futures_util::future::join_all(unread.into_iter().take(CALLS).map(receive)).await;
+    let read = join_all(unread.into_iter().take(CALLS).map(receive)).await;
     assert!(
         read.iter()
             .all(|answer| answer.status == "0" && answer.data.len() > 1 << 20)
     );
+}
+
+/// Begins puts of which only the prefix is sent.
+fn announce(
+    http: &mut SendRequest<Bytes>,
+    count: usize,
+    length: usize,
+) -> (Vec<ResponseFuture>, Vec<SendStream<Bytes>>) {
+    let begin = |_| {
+        let (response, mut sending) = http.send_request(head("Put", "10M"), false).unwrap();
+        sending.send_data(framed(0, length, &[]).into(), false).unwrap();
+        (response, sending)
+    };
+    (0..count).map(begin).unzip()
+}
+
+/// Ends requests with the same data, and checks the status of each.
+async fn finish(
+    responses: Vec<ResponseFuture>,
+    mut requests: Vec<SendStream<Bytes>>,
+    rest: Bytes,
+    status: &str,
+) {
+    for request in &mut requests {
+        request.send_data(rest.clone(), true).unwrap();
+    }
+    let answers = join_all(responses.into_iter().map(receive));
+    for answer in timeout(WAIT_LIMIT, answers).await.unwrap() {
+        assert_eq!(answer.status, status, "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn unfinished_requests_beyond_the_limit_of_their_connection_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, port) = serving_node(&dir).await;
+    let mut http = connect(("127.0.0.1", port)).await;
+    let (responses, mut requests) = announce(&mut http, 1100 / 5 + 1, 5 << 20);
+    let (refused, at, responses) = timeout(WAIT_LIMIT, select_all(responses)).await.unwrap();
+    let refused = refused.unwrap();
+    assert_eq!(refused.headers()["grpc-status"], "8", "{refused:?}");
+    assert_eq!(refused.headers()[metadata::OUTCOME], metadata::NOT_EXECUTED);
+    drop(requests.swap_remove(at));
+
+    // Neither small calls nor other connections are affected.
+    let small = put("k", "v").encode_to_vec();
+    let small = framed(0, small.len(), &small);
+    let answer = call(&mut http, "Put", &[&small[..3], &small[3..]]).await;
+    assert_eq!(answer.status, "0", "{answer:?}");
+    let large = put("k", &"x".repeat(64 << 10));
+    client(port).put(timed(large.clone())).await.unwrap();
+
+    // The others were admitted: they fail only as cut messages, and that makes room.
+    finish(responses, requests, Bytes::new(), "13").await;
+    let large = framed(0, large.encoded_len(), &large.encode_to_vec());
+    let answer = call(&mut http, "Put", &[&large]).await;
+    assert_eq!(answer.status, "0", "{answer:?}");
+}
+
+#[tokio::test]
+async fn the_largest_put_may_be_unfinished_on_every_stream_of_a_connection() {
+    // Together they are twice the window of the connection.
+    const COMPLETED: usize = 16;
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, port) = serving_node(&dir).await;
+    let mut http = connect(("127.0.0.1", port)).await;
+    let largest = Bytes::from(put(&"k".repeat(4096), &"x".repeat(1 << 20)).encode_to_vec());
+    let (cut_responses, cut_requests) = announce(&mut http, 1024 - COMPLETED, largest.len());
+    let (responses, requests) = announce(&mut http, COMPLETED, largest.len());
+    finish(responses, requests, largest, "0").await;
+    // None of the earlier ones was refused: they fail only as cut messages.
+    finish(cut_responses, cut_requests, Bytes::new(), "13").await;
 }
 
 #[tokio::test]
