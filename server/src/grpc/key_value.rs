@@ -267,3 +267,22 @@ pub(super) fn stamp_reused(written: &Applied) -> Status {
         written.index
     ))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::grpc::VALUE_BYTES_MAX;
+
+    /// The text travels in a header, and clients limit those to a few KiB.
+    #[test]
+    fn the_error_for_a_reused_stamp_names_the_index_and_not_the_value() {
+        let reply = Reply::NotSwapped(Versioned {
+            value: Some(vec![b'x'; VALUE_BYTES_MAX].into()),
+            index: 3,
+        });
+        let error = stamp_reused(&Applied { index: 77, reply });
+        let text = error.message();
+        assert!(text.len() < 200, "{} bytes", text.len());
+        assert!(text.contains("index 77"), "{text}");
+    }
+}

@@ -61,6 +61,46 @@ async fn a_watch_tells_every_change_once_in_order_and_goes_on_where_it_broke_off
 }
 
 #[tokio::test]
+async fn a_watch_under_a_load_of_puts_tells_every_one_in_order() {
+    const WRITERS: usize = 32;
+    const PUTS: usize = 50;
+    let dir = tempdir().unwrap();
+    let (_node, port) = serving_node(&dir).await;
+    let mut client = client(port);
+    let mut watch = client.watch(WatchRequest::default()).await.unwrap().into_inner();
+    let writers = (0..WRITERS).map(|writer| {
+        let mut client = client.clone();
+        async move {
+            let mut written = Vec::new();
+            for number in 0..PUTS {
+                // Large enough for the messages of the watch to count as backlog.
+                let (key, value) = (format!("k{writer}"), format!("{number:5000}"));
+                let response = client.put(timed(put(&key, &value))).await.unwrap();
+                written.push((response.into_inner().index, key, Some(value)));
+            }
+            written
+        }
+    });
+    let watching = async {
+        let mut seen = Vec::new();
+        while seen.len() < WRITERS * PUTS {
+            let events = next(&mut watch).await.events.into_iter();
+            seen.extend(events.map(|event| (event.index, event.key, event.value)));
+        }
+        seen
+    };
+    // A watch that has lost an event goes on reporting its position.
+    let watching = tokio::time::timeout(common::WAIT_LIMIT, watching);
+    let (written, seen) = tokio::join!(futures_util::future::join_all(writers), watching);
+    let (mut written, seen) = (written.concat(), seen.expect("every event in time"));
+    written.sort();
+    assert_eq!(seen.len(), written.len());
+    for (event, write) in seen.iter().zip(&written) {
+        assert_eq!(event, write);
+    }
+}
+
+#[tokio::test]
 async fn a_watch_from_before_the_snapshot_is_refused_with_the_first_index_that_is_left() {
     let dir = tempdir().unwrap();
     let (mut node, port) = serving_node(&dir).await;
