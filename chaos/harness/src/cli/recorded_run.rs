@@ -78,19 +78,16 @@ impl SecretArgs {
                 "error: `{option}` has {MASK} in it; put the password or token of the run in its place"
             ));
         }
-        match self
-            .with
-            .iter()
-            .find(|(name, value)| mask_setting(name, value) == *value)
-        {
-            Some((name, _)) => Err(format!(
+        let mut given = self.with.iter();
+        if let Some((name, _)) = given.find(|(name, value)| mask_setting(name, value) == *value) {
+            return Err(format!(
                 "error: `{name}` is no password or token, so the record has it; to change it, use `chaos run` with the {SCENARIO_FILE} of the run"
-            )),
-            None => Ok(Secrets {
-                settings: &self.with,
-                node_arguments: &self.node_arguments,
-            }),
+            ));
         }
+        Ok(Secrets {
+            settings: &self.with,
+            node_arguments: &self.node_arguments,
+        })
     }
 }
 
@@ -103,8 +100,7 @@ impl Secrets<'_> {
             let recorded = reports::shell_command(recorded);
             Err(printable(&format!(
                 "its nodes had other arguments than --node-arg gives: [{recorded}]"
-            ))
-            .to_string())
+            )))
         } else if recorded.iter().any(|argument| argument.contains(MASK)) {
             Err(
                 "a password or token in --node-arg was not recorded; give each --node-arg of the run again"
