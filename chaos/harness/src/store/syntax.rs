@@ -68,7 +68,8 @@ impl Store {
         let meant = Some(file.as_str()).filter(|file| Path::new(file).is_file());
         let meant = meant.or_else(|| nearest(word, Store::names()));
         Err(format!(
-            "`{word}` is not a known store: {}use {}, or the file of your own store, such as {SOME_FILE}",
+            "`{}` is not a known store: {}use {}, or the file of your own store, such as {SOME_FILE}",
+            edges::secrets::mask_argument(word),
             meant.map_or_else(String::new, |meant| format!(
                 "did you mean `{meant}`? Otherwise, "
             )),

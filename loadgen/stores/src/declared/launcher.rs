@@ -6,10 +6,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use edges::secrets::mask_options;
 use hosts::process::NODES_VARIABLE;
 use storefile::model::{self, Text};
 use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile, template};
 
+use super::step::shown_words;
 use super::{Step, addresses, programs};
 use crate::store::{Settings, full_path};
 use crate::target::{
@@ -76,6 +78,19 @@ pub(super) fn place_of_arguments(command: &[Text]) -> Option<usize> {
         .position(|text| template::whole(text) == Some(ARGUMENTS))
 }
 
+/// The `words` of each command. If none has a place for the `arguments`, they follow the first.
+fn filled(
+    texts: &[&model::Command],
+    arguments: &[String],
+    words: impl Fn(&model::Command) -> Vec<String>,
+) -> Vec<Vec<String>> {
+    let mut commands: Vec<Vec<String>> = texts.iter().copied().map(words).collect();
+    if texts.iter().all(|command| place_of_arguments(command).is_none()) {
+        commands[0].extend(arguments.iter().cloned());
+    }
+    commands
+}
+
 impl Launcher {
     /// The values of the placeholders.
     pub fn values(&self, plan: &Plan) -> Placeholders {
@@ -85,24 +100,14 @@ impl Launcher {
         values
     }
 
-    /// The commands of a node with their placeholders replaced, at its very first start or at a later one.
+    /// The commands of a node at its very first start or at a later one, to be shown: placeholders are replaced, and secrets masked.
     pub fn commands(&self, plan: &Plan, node: usize, is_first: bool) -> Vec<Vec<String>> {
-        self.filled(
-            &self.values(plan),
-            node,
+        let (values, arguments) = (self.values(plan), mask_options(&self.arguments));
+        filled(
             &start_commands(self.file, node, is_first),
+            &arguments,
+            |command| shown_words(&values, node, command, &arguments),
         )
-    }
-
-    fn filled(&self, values: &Placeholders, node: usize, texts: &[&model::Command]) -> Vec<Vec<String>> {
-        let commands = texts
-            .iter()
-            .map(|command| values.words_with(node, command, &self.arguments));
-        let mut commands: Vec<Vec<String>> = commands.collect();
-        if texts.iter().all(|command| place_of_arguments(command).is_none()) {
-            commands[0].extend(self.arguments.iter().cloned());
-        }
-        commands
     }
 
     /// A command that runs to its end, with the placeholders, the environment and the directory of a node.
@@ -119,7 +124,7 @@ impl Launcher {
         command: &[Text],
     ) -> Step {
         let words = values.words_with(node, command, &self.arguments);
-        let located = self.located(values, node, words.clone());
+        let located = self.located(values, node, words);
         let mut whole = match &self.state.lock().addressing {
             Addressing::InNamespaces(prefixes) => prefixes[node].clone(),
             Addressing::Shared | Addressing::OnMachine => Vec::new(),
@@ -128,7 +133,7 @@ impl Launcher {
         let mut process = self.installed.run_task(&whole);
         self.set_environment(&mut process, plan, values, node);
         Step {
-            words,
+            words: shown_words(values, node, command, &self.arguments),
             place: self.file.cite(command.first().and_then(Text::location)),
             command: process,
         }
@@ -142,7 +147,10 @@ impl Launcher {
         node: usize,
         texts: &[&model::Command],
     ) -> Command {
-        let commands = self.filled(values, node, texts).into_iter();
+        let commands = filled(texts, &self.arguments, |command| {
+            values.words_with(node, command, &self.arguments)
+        })
+        .into_iter();
         let mut commands: Vec<Vec<String>> =
             commands.map(|words| self.located(values, node, words)).collect();
         commands[0] = as_user(other_user(self.file), plan, values, node, commands[0].clone());
@@ -217,7 +225,8 @@ impl Startup for Launcher {
             .find(|line| self.file.ignores_setting(&self.settings, line));
         ignored.map_or(Ok(()), |line| {
             Err(format!(
-                "a setting is not in force; correct it, or leave it out. From the log: {line}"
+                "a setting is not in force; correct it, or leave it out. From the log: {}",
+                Log::new(line).cause()
             ))
         })
     }

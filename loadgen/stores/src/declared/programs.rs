@@ -166,7 +166,7 @@ pub fn version(file: &'static StoreFile, settings: &Settings) -> Option<String> 
     command.args(arguments);
     let place = file.cite(version.location());
     let step = Step {
-        words,
+        words: super::step::shown_words(&values, 0, version, &[]),
         place,
         command,
     };

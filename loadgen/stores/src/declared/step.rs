@@ -6,7 +6,10 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use edges::secrets::{mask_options, mask_setting, mask_settings};
 use hosts::process::{Child, ChildError, Exit};
+use storefile::model::Text;
+use storefile::{Placeholders, template};
 
 use crate::target::Log;
 
@@ -16,7 +19,7 @@ const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 /// A command with its placeholders replaced. It is displayed as a shell would take it, with its place in the file.
 #[derive(Debug)]
 pub struct Step {
-    /// The program and its arguments.
+    /// The program and its arguments, to be shown: passwords and tokens are masked.
     pub words: Vec<String>,
     /// The command's place in the file, as `my-store.yaml:12`.
     pub place: String,
@@ -83,6 +86,32 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` ({})", record::format::command(&self.words), self.place)
     }
+}
+
+/// Like [`Placeholders::words_with`], for messages and records. A secret is known by the name of its setting or variable, so it is masked
+/// wherever the command has it.
+pub(super) fn shown_words(
+    values: &Placeholders,
+    node: usize,
+    command: &[Text],
+    additional: &[String],
+) -> Vec<String> {
+    let mut masked = values.clone();
+    masked.settings = mask_settings(masked.settings);
+    let mut words = masked.words_with(node, command, &mask_options(additional));
+    for text in command {
+        for name in template::names(text) {
+            // Encodings may follow the name of the variable.
+            let variable = name.strip_prefix("env.").and_then(|rest| rest.split('.').next());
+            if let Some((variable, value)) = variable.zip(values.value(node, name)) {
+                let shown = mask_setting(variable, &value);
+                for word in &mut words {
+                    *word = word.replace(&value, &shown);
+                }
+            }
+        }
+    }
+    words
 }
 
 fn end_of(file: &mut File) -> io::Result<String> {

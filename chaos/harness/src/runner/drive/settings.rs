@@ -1,5 +1,7 @@
 //! The settings that are in force, which decide what the store guarantees.
 
+use edges::secrets::mask_setting;
+
 use super::Failure;
 use crate::runner::Run;
 use crate::store::Settings;
@@ -14,7 +16,7 @@ pub(super) async fn in_force(run: &Run<'_>, testbed: &Processes) -> Result<Setti
     let told = testbed.settings_in_force().await.unwrap_or_default();
     for (name, given) in run.scenario.given_settings(&[]) {
         if let Some(in_force) = told.get(&name).filter(|in_force| !is_same(in_force, &given)) {
-            let in_force = in_force.clone();
+            let (given, in_force) = (mask_setting(&name, &given), mask_setting(&name, in_force));
             return Err(Failure::NotInForce {
                 name,
                 given,

@@ -16,9 +16,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use storefile::model::Operation;
+use storefile::model::{Operation, Text};
 use storefile::{Placeholders, StoreFile};
 
+use super::step::shown_words;
 use super::{answer, programs};
 use crate::call::Call;
 use crate::outcome::Disposition;
@@ -217,7 +218,7 @@ impl Pools {
         let mut text = format!(
             "{what}\n  command ({}): {}",
             self.cite(),
-            record::format::command(&self.words())
+            record::format::command(&self.words_by(shown_words))
         );
         if let Some(install) = &self.file.install {
             text += &format!("\n  if something is missing: {install}");
@@ -231,12 +232,17 @@ impl Pools {
     }
 
     fn words(&self) -> Vec<String> {
+        self.words_by(Placeholders::words_with)
+    }
+
+    /// The command, whose placeholders `fill` replaces.
+    fn words_by(&self, fill: fn(&Placeholders, usize, &[Text], &[String]) -> Vec<String>) -> Vec<String> {
         let command = self.file.client.command.as_ref();
         let placeholders = Placeholders {
             here: plain_here(self.file, self.cluster.folder.as_deref()),
             ..Placeholders::without_nodes(self.file, &self.settings)
         };
-        let mut words = command.map_or_else(Vec::new, |command| placeholders.words(0, command));
+        let mut words = command.map_or_else(Vec::new, |command| fill(&placeholders, 0, command, &[]));
         if let Some(name) = words.first_mut()
             && let Some(path) = programs::find(&self.cluster.installed, &placeholders, 0, name)
         {

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
+use edges::secrets::{mask_setting, replaced, secrets_in_line};
 use edges::text::without_colours;
 
 /// How many bytes are read from each end of a long log.
@@ -185,7 +186,7 @@ impl Log {
             if !shown.is_empty() && !chosen.contains(&(number - 1)) {
                 shown.push(GAP.to_owned());
             }
-            shown.push(shortened(&self.lines[number].text));
+            shown.push(shortened(&masked(&self.lines[number].text)));
         }
         shown
     }
@@ -256,6 +257,13 @@ fn severity(line: &str) -> Severity {
     })
 }
 
+/// A line without what looks like a secret: a program that refuses its configuration often quotes it.
+fn masked(line: &str) -> String {
+    let line = replaced(line, secrets_in_line(line));
+    let words = line.split(' ').map(|word| mask_setting("", word));
+    Vec::from_iter(words).join(" ")
+}
+
 fn shortened(line: &str) -> String {
     let count = line.chars().count();
     if count <= LINE_CHARS_MAX {
@@ -324,6 +332,15 @@ mod tests {
                 assert!(cause.contains(words) && cause.len() < 600, "{words}: {cause}");
             }
         }
+    }
+
+    #[test]
+    fn an_excerpt_has_no_secrets() {
+        let log = Log::new("ERROR cannot reach redis://me:word@a:1 now\nERROR bad password=a word");
+        assert_eq!(
+            log.cause(),
+            "ERROR cannot reach redis://me:***@a:1 now | ERROR bad password=***"
+        );
     }
 
     #[test]
