@@ -115,6 +115,7 @@ fn agent(text: &str) -> Result<String, &'static str> {
     match text.trim() {
         "" => Err("it is empty; remove the extra comma"),
         address if address.contains(char::is_whitespace) => Err("separate agents by commas"),
+        address if address.contains('@') => Err("agents have no login; write host:port"),
         address => Ok(address.to_owned()),
     }
 }

@@ -119,9 +119,14 @@ fn secret_of_login(text: &str) -> Option<&str> {
     if is_other || text.contains(&format!("{MASK}@")) {
         return None;
     }
-    let scheme = scheme.rsplit('=').next()?.to_ascii_lowercase();
-    let password = login.split_once(':').map(|(_, password)| password);
-    password.or(TOKEN_SCHEMES.contains(&scheme.as_str()).then_some(login))
+    let scheme = scheme.rsplit(['=', ',']).next()?.to_ascii_lowercase();
+    let takes_token = TOKEN_SCHEMES.contains(&scheme.as_str());
+    match login.split_once(':') {
+        // In `raft://token@a:1,raft://token@b:1`, the first colon is that of a port.
+        Some((user, _)) if takes_token && user.contains('@') => Some(login),
+        Some((_, password)) => Some(password),
+        None => takes_token.then_some(login),
+    }
 }
 
 /// The values in `password=…`, also in the connection strings of libpq and ADO.NET.
@@ -335,6 +340,8 @@ mod tests {
             ),
             ("app:1234@tcp(a:1)/shop", "app:***@tcp(a:1)/shop"),
             ("raft://token@a", "raft://***@a"),
+            ("raft://token@a:1,raft://token@b:1", "raft://***@b:1"),
+            ("a:1,raft://token@b:1", "a:1,raft://***@b:1"),
             ("a:1?password=word&b=c", "a:1?password=***&b=c"),
         ] {
             assert_eq!(mask_argument(argument), masked);
