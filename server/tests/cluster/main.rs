@@ -19,6 +19,7 @@ mod ops_contradictions;
 mod ops_members;
 mod ops_metrics;
 mod ops_restore;
+mod ops_secrets;
 mod ops_stop;
 mod ops_tls;
 mod process;

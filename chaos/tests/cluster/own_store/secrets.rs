@@ -1,10 +1,13 @@
 //! A password reaches the store, and is in no output and no file, wherever it was given.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::Path;
+use std::process::{Child, Command};
+
+use nix::sys::signal::Signal;
 
 use super::Variant;
-use crate::runs::{Scratch, chaos, text};
+use crate::runs::{Scratch, chaos, printed, signal, text};
 
 const SECRET: &str = "made-up-word";
 
@@ -20,6 +23,42 @@ fn store() -> Variant {
             "  http:\n",
             "  http:\n    headers: { Authorization: '{with.password}', X-Token: '{env.TINY_TOKEN}' }\n",
         )
+}
+
+/// The store with a `prepare` that fails. It has two secrets among its arguments, and prints one.
+fn unprepared_store() -> Variant {
+    let prepare =
+        r#"[sh, -c, 'echo "refused password=$0" >&2; exit 3', '{with.password}', '{env.TINY_TOKEN}']"#;
+    store().replace("\nnode:\n", &format!("\nnode:\n  prepare: {prepare}\n"))
+}
+
+/// `chaos` with the words of a line, and with the variables of the store.
+fn command(scratch: &Scratch, line: &str) -> Command {
+    let mut command = chaos(&Vec::from_iter(line.split(' ')));
+    command
+        .current_dir(&scratch.folder)
+        .envs([("TINY_TOKEN", SECRET), ("TINY_PATH", "kv")]);
+    command
+}
+
+/// Runs `chaos` to its end, and asserts its exit code, and that it prints these words but no secret.
+#[track_caller]
+fn assert_says(scratch: &Scratch, line: &str, code: i32, words: &str) {
+    let printed = printed(&command(scratch, line).output().unwrap(), code);
+    assert!(
+        printed.contains(words) && !printed.contains(SECRET),
+        "{line}: {printed}"
+    );
+}
+
+/// A process that is killed at the end of the test. Its nodes end with it.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 /// Returns the number of files.
@@ -89,15 +128,95 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
             "hunt",
         ),
     ] {
-        let mut command = chaos(&Vec::from_iter(line.split(' ')));
-        let output = command
-            .current_dir(&scratch.folder)
-            .envs([("TINY_TOKEN", SECRET), ("TINY_PATH", "kv")])
-            .output()
-            .unwrap();
+        let output = command(&scratch, &line).output().unwrap();
         let printed = text(&output.stdout) + &text(&output.stderr);
         let is_expected = codes.contains(&output.status.code().unwrap()) && printed.contains(word);
         assert!(is_expected && !printed.contains(SECRET), "{line}: {output:?}");
     }
     assert!(assert_no_secret_below(scratch.folder.path()) > 20);
+}
+
+#[test]
+fn controls_show_and_keep_no_password_of_their_table() {
+    let (inputs, scratch) = (Scratch::new(), Scratch::new());
+    // A cell whose nodes start would take 18 s, and keep less than one that fails.
+    unprepared_store().write(inputs.folder.path());
+    let table = inputs.folder.path().join("table.yaml");
+    let row = |setting: &str| format!("target: store/tiny.yaml, name: tiny, with: {{ {setting}: {SECRET} }}");
+    let cell = "--scenario stopped-in-order --out kept";
+    let url = format!("target: 'unknown://me:{SECRET}@127.0.0.1:0'");
+    for (row, flags, code, words) in [
+        (row("password"), "--list", 0, "stopped-in-order"),
+        (row("password"), cell, 1, "1 mismatched"),
+        (row("password"), cell, 1, ", kept]"),
+        (row("token"), cell, 2, "no setting `token`"),
+        (url, cell, 2, "`unknown://me:***@127.0.0.1:0` is not"),
+    ] {
+        fs::write(&table, format!("stores: [{{ {row} }}]\n")).unwrap();
+        let line = format!("controls --table {} {flags}", table.display());
+        assert_says(&scratch, &line, code, words);
+    }
+    let kept = scratch.folder.path().join("kept/tiny/stopped-in-order");
+    for (file, words) in [
+        ("cell.json", r#""password": "***""#),
+        ("1/manifest.json", "password=***"),
+        ("1/verdict.json", "printed: refused password=***"),
+    ] {
+        let content = fs::read_to_string(kept.join(file)).unwrap();
+        assert!(content.contains(words), "{file}: {content}");
+    }
+    assert!(assert_no_secret_below(scratch.folder.path()) > 3);
+}
+
+#[test]
+fn a_cluster_that_is_up_shows_no_password() {
+    let (inputs, scratch) = (Scratch::new(), Scratch::new());
+    let store = store().write(inputs.folder.path());
+    for (name, flag, words) in [("text", "", "generate load"), ("json", " --json", "endpoints")] {
+        let line = format!("up --target {store} --with password={SECRET} --nodes 1 --out {name}{flag}");
+        let path = scratch.folder.path().join(name).with_extension("printed");
+        let file = File::create(&path).unwrap();
+        let mut command = command(&scratch, &line);
+        command.stdout(file.try_clone().unwrap()).stderr(file);
+        let mut up = Running(command.spawn().unwrap());
+        testkit::eventually("the endpoints", || {
+            let printed = text(&fs::read(&path).unwrap());
+            assert!(up.0.try_wait().unwrap().is_none(), "{printed}");
+            printed.contains(words).then_some(()).ok_or(printed)
+        });
+        let listed = text(&fs::read(format!("/proc/{}/cmdline", up.0.id())).unwrap());
+        assert!(
+            listed.contains("password=***") && !listed.contains(SECRET),
+            "{listed}"
+        );
+        signal(&up.0, Signal::SIGINT);
+        let status = testkit::eventually("the cluster to stop", || {
+            up.0.try_wait().unwrap().ok_or("it runs")
+        });
+        assert!(status.success(), "{status}");
+    }
+    // What was printed, and the log of the node, for each cluster.
+    assert!(assert_no_secret_below(scratch.folder.path()) >= 4);
+}
+
+#[test]
+fn a_cluster_that_does_not_come_up_shows_no_password() {
+    let scratch = Scratch::new();
+    let node = r#"node: { command: [sh, -c, 'echo "refused password=$0" >&2; exit 1', '{with.password}', '{api}'] }"#;
+    for (store, setting, code, words) in [
+        (unprepared_store(), "password", 5, "exit 3' '***' '***'`"),
+        (
+            store().without("node").and(node),
+            "password",
+            5,
+            "refused password=***",
+        ),
+        (store(), "token", 2, "no setting `token`"),
+    ] {
+        let file = store.write(scratch.folder.path());
+        let line = format!("up --target {file} --with {setting}={SECRET} --nodes 1");
+        assert_says(&scratch, &line, code, words);
+    }
+    let line = format!("up --target redis://:{SECRET}@127.0.0.1:0");
+    assert_says(&scratch, &line, 2, ":***@");
 }

@@ -1,6 +1,7 @@
 //! Distributed runs.
 
 mod hosts;
+mod secrets;
 
 use std::collections::BTreeMap;
 use std::future::pending;
