@@ -124,3 +124,50 @@ fn the_schema_of_store_files_accepts_real_ones_and_finds_misspellings() {
         assert!(!validator.is_valid(&store));
     }
 }
+
+/// An editor sees `null` where all entries are commented out.
+#[test]
+fn the_schema_and_the_parser_agree_on_emptied_sections_of_scenarios() {
+    let validator = jsonschema::validator_for(&chaos::scenario::ScenarioSpec::schema()).unwrap();
+    for (section, is_accepted) in [
+        ("faults:\n  # - kill: { target: leader, at: 1s, for: 1s }", true),
+        ("episodes:\n  # - name: one", true),
+        ("checks:\n  # converges: 5s", true),
+        ("cluster:\n  # nodes: 5", true),
+        ("cluster:\n  nodes: 3\n  with:\n    # a: b", true),
+        ("workload:\n  keys: 8\n  mix:\n    # put: 1", true),
+        ("cluster:\n  nodes:\n    # 5", false),
+        ("faults:\n  - kill:\n      # target: leader", false),
+        ("fauls:\n  # - kill: { target: leader, at: 1s, for: 1s }", false),
+    ] {
+        let text = format!("name: a\n{section}\nduration: 30s\n");
+        let parsed = chaos::scenario::ScenarioSpec::parse("a.yaml", &text);
+        assert_eq!(parsed.is_ok(), is_accepted, "the parser, on:\n{text}");
+        let scenario: Value = serde_yaml::from_str(&text).unwrap();
+        assert_eq!(
+            validator.is_valid(&scenario),
+            is_accepted,
+            "the schema, on:\n{text}"
+        );
+    }
+}
+
+#[test]
+fn the_schema_and_the_parser_agree_on_emptied_sections_of_store_files() {
+    let validator = jsonschema::validator_for(&storefile::schema()).unwrap();
+    let file = include_str!("../../loadgen/storefile/tests/files/dqlite.yaml");
+    let without_ports = file.replace("ports: [api, db]\n", "");
+    for (section, rest, is_accepted) in [
+        ("settings:\n  # a: b", file, true),
+        ("operators:\n  # snapshot: [a]", file, true),
+        ("assume:\n  # - a", file, true),
+        ("lists:\n  members:\n    # each: '{id}'", file, true),
+        ("ports:\n  # - api", without_ports.as_str(), false),
+    ] {
+        let text = format!("{section}\n{rest}");
+        let parsed = storefile::StoreFile::parse(Path::new("a.yaml"), &text);
+        assert_eq!(parsed.is_ok(), is_accepted, "the parser, on:\n{text}");
+        let store: Value = serde_yaml::from_str(&text).unwrap();
+        assert_eq!(validator.is_valid(&store), is_accepted, "the schema, on:\n{text}");
+    }
+}

@@ -9,11 +9,6 @@ use serde::{Deserialize, Deserializer};
 
 pub(super) const PREFIX: &str = "x-";
 
-/// Makes the JSON Schema of a file allow these keys.
-pub fn allow_extensions(schema: &mut serde_json::Value) {
-    schema["patternProperties"] = serde_json::json!({ format!("^{PREFIX}"): {} });
-}
-
 /// A map that is read as if it had no keys with [`PREFIX`].
 pub(super) struct WithoutExtensions<T>(pub(super) T);
 

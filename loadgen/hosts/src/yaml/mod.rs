@@ -5,11 +5,12 @@ mod location;
 mod nearest;
 mod parse;
 mod problem;
+mod schema;
 mod shape;
 mod unknown_word;
 
-pub use extensions::allow_extensions;
 pub use location::{Location, Spanned};
 pub use nearest::nearest;
 pub use parse::{parse_yaml, read_yaml};
 pub use problem::{PROBLEMS_SHOWN_MAX, Problem, Severity, show_problems};
+pub use schema::allow_extensions;
