@@ -54,6 +54,8 @@ pub(super) struct Leadership {
     pub(super) pending_bytes: usize,
     /// `pending_bytes` covers the entries after this index.
     pub(super) pending_after: Index,
+    /// For this many ticks a stalled disk is no reason to step down, because those of the followers have stalled too.
+    pub(super) shared_stall_ticks_left: u32,
     /// The leadership transfer in progress.
     pub(super) transfer: Option<Transfer>,
 }
@@ -105,7 +107,7 @@ pub struct Core {
     /// The last disk request with `suspect`.
     pub(super) io_recovery: IoSeq,
     /// Ticks since the disk last completed a request, while any is pending.
-    disk_stalled_ticks: u32,
+    pub(super) disk_stalled_ticks: u32,
     /// The caller says that this node should not lead.
     pub(super) unfit: bool,
     /// A transfer has outlived its leadership. Only a planted bug sets this.
@@ -518,16 +520,6 @@ impl Core {
     /// Whether the current term and vote are on disk.
     pub(super) fn hard_state_is_durable(&self) -> bool {
         !self.hard_state_dirty && self.io_hard_state <= self.io_durable
-    }
-
-    /// The disk has synced something, which may be only a part of a large request.
-    pub(crate) fn disk_progressed(&mut self) {
-        self.disk_stalled_ticks = 0;
-    }
-
-    /// Whether the disk has completed nothing for longer than the longest election timeout, although requests are pending.
-    pub fn disk_is_stalled(&self) -> bool {
-        self.disk_stalled_ticks > self.config.election_ticks.end
     }
 
     /// Becomes a follower of `leader` in `term`, whatever the role was before.

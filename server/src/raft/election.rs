@@ -262,6 +262,7 @@ impl Core {
             ticks_to_heartbeat: 0,
             pending_bytes: self.log.range_bytes(pending_after + 1, last),
             pending_after,
+            shared_stall_ticks_left: 0,
             transfer: None,
         });
         self.log.push(Entry {

@@ -50,6 +50,7 @@ mod reads;
 mod recovery;
 mod replication;
 mod snapshots;
+mod stall;
 mod transfer;
 
 mod types;

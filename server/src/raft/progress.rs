@@ -26,7 +26,7 @@ pub(super) struct Progress {
     /// The follower has caught up when it has acknowledged this index. `None` until every committed entry was sent to it.
     caught_up_at: Option<Index>,
     /// Heartbeats answered while appends are in flight and none is acknowledged.
-    heartbeats_without_ack: u32,
+    pub(super) heartbeats_without_ack: u32,
     /// After this many heartbeats without an acknowledgement, the appends in flight count as lost. Doubles with each loss: on a narrow
     /// link the appends may only be slow, and retransmissions would block everything else.
     retransmit_heartbeats: u32,

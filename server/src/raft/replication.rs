@@ -30,8 +30,7 @@ impl Core {
         if heard == 0 && !mutant!(M28) {
             return self.become_follower(self.hard_state.term, None);
         }
-        // This node's heartbeats would otherwise prevent the election of a leader whose disk works.
-        if self.disk_is_stalled() && !mutant!(M29) {
+        if self.tick_stall() && !mutant!(M29) {
             return self.step_down();
         }
         self.tick_transfer();

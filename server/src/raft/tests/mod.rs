@@ -18,5 +18,6 @@ mod replication;
 mod script;
 mod snapshots;
 mod stale;
+mod stall;
 mod transfer;
 mod violations;

@@ -1,4 +1,4 @@
-//! Leadership transfer (§3.10 of Ongaro's thesis), and leaders that step down because of their disk.
+//! Leadership transfer (§3.10 of Ongaro's thesis), and leaders whose disk is full.
 
 use super::cluster::{Cluster, id};
 use crate::raft::{Message, Refused, RoleKind, TransferRefused};
@@ -122,63 +122,6 @@ fn a_node_that_may_not_campaign_does_not_take_over() {
     );
     cluster.request(1, 2, Message::TimeoutNow { term: 1 });
     assert_eq!(cluster.node(2).core.role(), RoleKind::Follower);
-}
-
-#[test]
-fn a_leader_whose_disk_works_on_a_large_request_keeps_leading() {
-    let mut cluster = three();
-    cluster.propose(1, "x");
-    for tick in 0..100 {
-        if tick % 5 == 0 {
-            cluster.node(1).core.disk_progressed();
-        }
-        cluster.tick(id(1));
-        while !cluster.wire.is_empty() {
-            cluster.deliver(0);
-            cluster.sync_one(id(2));
-            cluster.sync_one(id(3));
-        }
-    }
-    assert!(cluster.leads(1));
-}
-
-#[test]
-fn a_leader_with_a_stalled_disk_steps_down() {
-    let mut cluster = three();
-    cluster.propose(1, "x");
-    // Otherwise the leader's heartbeats would prevent an election.
-    for _ in 0..40 {
-        cluster.tick(id(1));
-        while !cluster.wire.is_empty() {
-            cluster.deliver(0);
-            cluster.sync_one(id(2));
-            cluster.sync_one(id(3));
-        }
-    }
-    assert!(!cluster.leads(1));
-    assert!(cluster.node(1).core.is_unfit());
-    let leader = cluster.leaders();
-    assert_eq!(leader.len(), 1, "the best successor was asked to take over");
-    let leader = if leader[0].0 == id(2) { 2 } else { 3 };
-    let index = cluster.propose(leader, "y");
-    for _ in 0..20 {
-        while !cluster.wire.is_empty() {
-            cluster.deliver(0);
-            cluster.sync_one(id(2));
-            cluster.sync_one(id(3));
-        }
-    }
-    assert!(cluster.node(leader).core.commit() >= index);
-    for _ in 0..100 {
-        cluster.tick(id(1));
-    }
-    assert_eq!(
-        cluster.node(1).core.role(),
-        RoleKind::Follower,
-        "a node with a stalled disk does not campaign"
-    );
-    cluster.settle();
-    assert!(!cluster.node(1).core.is_unfit(), "the disk works again");
 }
 
 #[test]

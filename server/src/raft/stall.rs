@@ -1,0 +1,52 @@
+//! A disk that has stalled. Its leader steps down, because its heartbeats would prevent the election of a node whose disk works. It stays
+//! if the others have stalled too, as with shared storage: they could not store their votes, and the election would only turn the
+//! writes in flight into unknown ones.
+
+use super::core::{Core, Role};
+use super::progress::Progress;
+
+impl Core {
+    /// The disk has synced something, which may be only a part of a large request.
+    pub(crate) fn disk_progressed(&mut self) {
+        self.disk_stalled_ticks = 0;
+    }
+
+    /// Whether the disk has completed nothing for longer than the longest election timeout, although requests are pending.
+    pub fn disk_is_stalled(&self) -> bool {
+        self.disk_stalled_ticks > self.config.election_ticks.end
+    }
+
+    /// Advances a leader by one tick. Returns whether it should step down for its disk.
+    pub(super) fn tick_stall(&mut self) -> bool {
+        let is_stalled = self.disk_is_stalled();
+        let is_shared = is_stalled && self.stalled_followers_prevent_election();
+        let Role::Leader(leadership) = &mut self.role else {
+            return false;
+        };
+        let ticks_left = &mut leadership.shared_stall_ticks_left;
+        // When a shared stall ends, the disks do not all complete in the same tick.
+        *ticks_left = if is_shared {
+            self.config.election_ticks.start
+        } else {
+            ticks_left.saturating_sub(1)
+        };
+        is_stalled && *ticks_left == 0
+    }
+
+    /// Whether the followers would be a quorum, but not without those whose disks have stalled.
+    fn stalled_followers_prevent_election(&self) -> bool {
+        let are_quorum = |counts: &dyn Fn(&Progress) -> bool| {
+            self.quorum_reached(|id| u64::from(self.progress_of(id).is_some_and(counts))) > 0
+        };
+        are_quorum(&|_| true) && !are_quorum(&|follower| !self.has_stalled(follower))
+    }
+
+    /// A follower reports its stall only after an election timeout. Until that report is due, it is enough that the follower answers
+    /// heartbeats and acknowledges nothing, although a broken connection could explain that too.
+    fn has_stalled(&self, follower: &Progress) -> bool {
+        let timeouts = &self.config.election_ticks;
+        let is_report_due = self.disk_stalled_ticks > 2 * timeouts.end;
+        let ticks_without_ack = follower.heartbeats_without_ack * self.config.heartbeat_ticks;
+        follower.fit == Some(false) || !is_report_due && ticks_without_ack >= timeouts.start / 2
+    }
+}
