@@ -65,8 +65,8 @@ pub(crate) struct Driver {
     slow_reads: SlowReads,
     /// Whether the disk was full at the last tick.
     disk_was_full: bool,
-    /// The number of syncs of the log at the last tick.
-    syncs_seen: u64,
+    /// [`WalHandle::progress`] at the last tick.
+    progress_seen: u64,
     /// The start of the replica's time.
     started_at: Instant,
 }
@@ -85,7 +85,7 @@ impl Driver {
             leaderless: Leaderless::default(),
             slow_reads: SlowReads::default(),
             disk_was_full: false,
-            syncs_seen: 0,
+            progress_seen: 0,
             started_at: Instant::now(),
         }
     }
@@ -146,8 +146,8 @@ impl Driver {
         let disk_is_full = self.parts.wal.is_full();
         self.log_full_disk(disk_is_full);
         self.replica.set_log_space(self.parts.wal.space());
-        let syncs = self.parts.wal.stats().syncs;
-        if std::mem::replace(&mut self.syncs_seen, syncs) != syncs {
+        let progress = self.parts.wal.progress();
+        if std::mem::replace(&mut self.progress_seen, progress) != progress {
             self.replica.disk_progressed();
         }
         self.replica.tick(disk_is_full);

@@ -238,6 +238,8 @@ impl SnapshotDir {
             file.write_all_at(piece, at)?;
             if steps::is_sync_due(at, piece) {
                 file.sync_data()?;
+                // The next step can reuse this memory.
+                let _ = file.forget_cache();
             }
             at += piece.len() as u64;
             Ok(())

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use super::error::{Corruption, WalError};
 use super::frame::{FrameBuffer, FramePosition, Lsn, SECTOR_BYTES};
-use super::prepare::Preparer;
+use super::prepare::{LARGE_FRAME_BYTES, Preparer};
 use super::record;
 use super::recover::{self, RecoveryInfo, Scan};
 use super::segment::{self, NODE_NAME_BYTES_MAX, Segment};
@@ -517,6 +517,10 @@ impl Wal {
             synced.map_err(|source| WalError::io("sync the log", path, source))?;
         }
         self.stats.synced(bytes.len() as u64, before.elapsed());
+        if bytes.len() as u64 >= LARGE_FRAME_BYTES {
+            // Only a restart reads the log, and the next frame can reuse this memory.
+            let _ = file.forget_cache();
+        }
 
         self.offset += bytes.len() as u64;
         self.lsn_next += 1;

@@ -3,10 +3,12 @@
 //! # How it works
 //!
 //! The log consists of segments, files of fixed size. Each is filled with zeros before its use, gradually while the
-//! previous one is in use, so that a group commit is one `write` and one `fdatasync` that changes no metadata. Requests
-//! from the core ([`Io`]) queue up for one [thread](WalThread). It takes all of them, encodes them into one [frame],
-//! writes and syncs it, and reports the last number. Meanwhile the next group accumulates: there is no timer, and no
-//! request waits for others.
+//! previous one is in use, so that a group commit is one `write` and one `fdatasync` that changes no metadata. While
+//! frames are large, the file system provides the zeros without writing them.
+//!
+//! Requests from the core ([`Io`]) queue up for one [thread](WalThread). It takes all of them, encodes them into one
+//! [frame], writes and syncs it, and reports the last number. Meanwhile the next group accumulates: there is no timer,
+//! and no request waits for others.
 //!
 //! Frames are aligned ([`WalOptions::align_bytes`]), so **no acknowledged sector is ever written again**. The default
 //! is 4 KiB and not the 512 bytes of a sector, because the system writes back whole pages, and many disks have physical

@@ -1,5 +1,8 @@
 //! Prepares the next segment gradually while the current one fills up. Writing all its zeros at once would delay syncs,
 //! and the nodes of a cluster, whose logs grow alike, would do it at the same time.
+//!
+//! Written zeros spare each sync a change of metadata, and double the bytes that the disk gets. For large frames that is a loss, so
+//! after a segment of those the file system is asked to fill the next one without writing.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,10 +28,19 @@ const SPARES_IDLE_TIME: Duration = Duration::from_secs(2);
 /// Chunk size for zeros that no commit waits for yet. Larger chunks are used to catch up.
 pub(super) const FILL_STEP_BYTES: u64 = 128 << 10;
 
+/// The size from which a frame is large.
+pub(super) const LARGE_FRAME_BYTES: u64 = 256 << 10;
+
+/// A segment to prepare.
+#[derive(Clone, Copy)]
+struct Order {
+    number: u64,
+    expects_large_frames: bool,
+}
+
 /// A message to the thread.
 enum Command {
-    /// Prepare this segment.
-    Segment(u64),
+    Segment(Order),
     /// This many bytes of the current segment are in use.
     Used(u64),
 }
@@ -43,6 +55,8 @@ pub(super) struct Preparer {
     spares: Arc<Spares>,
     /// The last reported usage of the current segment.
     used_bytes: u64,
+    /// The syncs and bytes of the log at the last request for a segment.
+    written_before: (u64, u64),
 }
 
 impl Preparer {
@@ -74,13 +88,20 @@ impl Preparer {
             stats,
             spares,
             used_bytes: 0,
+            written_before: (0, 0),
         }
     }
 
     /// Requests segment `number`.
     pub(super) fn prepare(&mut self, number: u64) {
         self.used_bytes = 0;
-        self.send(Command::Segment(number));
+        let now = self.stats.snapshot();
+        let (syncs, bytes) = std::mem::replace(&mut self.written_before, (now.syncs, now.bytes));
+        let average_bytes = (now.bytes - bytes).checked_div(now.syncs - syncs);
+        self.send(Command::Segment(Order {
+            number,
+            expects_large_frames: average_bytes.is_some_and(|bytes| bytes >= LARGE_FRAME_BYTES),
+        }));
     }
 
     /// Where released segments go, unless the disk needs their space.
@@ -147,10 +168,10 @@ impl Worker {
     fn run(&self, finished: &Sender<Result<Segment, WalError>>) {
         while let Ok(command) = self.next_command() {
             // Late usage reports concern the previous segment.
-            let Command::Segment(number) = command else {
+            let Command::Segment(order) = command else {
                 continue;
             };
-            let Ok(segment) = self.prepare_when_space_is_available(number) else {
+            let Ok(segment) = self.prepare_when_space_is_available(order) else {
                 return;
             };
             self.stats.set_full(false);
@@ -171,10 +192,10 @@ impl Worker {
         }
     }
 
-    fn prepare_when_space_is_available(&self, number: u64) -> Result<Result<Segment, WalError>, Closed> {
+    fn prepare_when_space_is_available(&self, order: Order) -> Result<Result<Segment, WalError>, Closed> {
         let mut used_bytes = 0;
         loop {
-            match self.prepare(number, &mut used_bytes)? {
+            match self.prepare(order, &mut used_bytes)? {
                 Err(error) if error.is_full() => {
                     self.stats.set_full(true);
                     self.spares.clear();
@@ -203,7 +224,8 @@ impl Worker {
         }
     }
 
-    fn prepare(&self, number: u64, used_bytes: &mut u64) -> Result<Result<Segment, WalError>, Closed> {
+    fn prepare(&self, order: Order, used_bytes: &mut u64) -> Result<Result<Segment, WalError>, Closed> {
+        let number = order.number;
         let unfinished = self.dir.join(unfinished_name(number));
         let segment_bytes = self.options.segment_bytes;
         let disk = &*self.disk;
@@ -218,6 +240,12 @@ impl Worker {
             Ok(filling) => filling,
             Err(error) => return Ok(Err(error)),
         };
+        if order.expects_large_frames
+            && let Err(error) = filling.fill_without_writing()
+        {
+            filling.discard();
+            return Ok(Err(error));
+        }
         while !filling.is_full() {
             // When the log is closed, the incomplete file stays until the next start: it proves that the segment before
             // it must exist.
@@ -227,6 +255,7 @@ impl Worker {
                 filling.discard();
                 return Ok(Err(error));
             }
+            self.stats.zeros_synced();
         }
         Ok(filling.finish(&self.dir))
     }

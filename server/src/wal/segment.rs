@@ -232,6 +232,16 @@ impl<'a> UnfinishedSegment<'a> {
         Ok(())
     }
 
+    /// Lets the file system fill the whole file with zeros, if it can do that without writing them.
+    pub(super) fn fill_without_writing(&mut self) -> Result<(), WalError> {
+        let failed = |source| WalError::io("fill the log segment", &self.path, source);
+        if self.file.zero_range(self.segment_bytes).map_err(failed)? {
+            self.file.sync_data().map_err(failed)?;
+            self.filled_bytes = self.segment_bytes;
+        }
+        Ok(())
+    }
+
     /// Writes the header. Afterwards everything but the name is durable.
     pub(super) fn seal(self) -> Result<Box<dyn DiskFile>, WalError> {
         assert!(

@@ -99,6 +99,11 @@ impl WalHandle {
         self.stats.set_forgoes_spares(forgoes);
     }
 
+    /// A number that grows as long as the disk works for the log.
+    pub(crate) fn progress(&self) -> u64 {
+        self.stats.progress()
+    }
+
     /// The counters of the log.
     pub fn stats(&self) -> WalStatsSnapshot {
         self.stats.snapshot()
