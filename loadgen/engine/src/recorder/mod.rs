@@ -255,6 +255,16 @@ impl Recorder {
         }
     }
 
+    /// Notes an operation of the warm-up that has ended. It is not counted, but its answer ends a gap or a stall of the measured load.
+    pub(crate) fn ended_from_warmup(&mut self, ended: &Ended) {
+        if ended.acknowledged_write {
+            self.gap.until(ended.done);
+        }
+        if ended.class == Class::Ok && ended.done <= self.load_ends {
+            self.stall.answered_from_warmup(ended.done);
+        }
+    }
+
     /// Adds an operation that was dropped at `now` without being sent.
     pub fn unsent(&mut self, operation: Operation, planned: Nanos, now: Nanos) {
         self.ended(&Ended {

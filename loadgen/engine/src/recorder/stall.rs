@@ -58,12 +58,24 @@ impl StallTracker {
         self.failed = !answered;
     }
 
+    /// Ends the current stall with the answer to an operation that was never added.
+    pub(super) fn answered_from_warmup(&mut self, at: Nanos) {
+        if self.is_waiting() {
+            self.until(at);
+        }
+        self.since = self.since.max(at);
+    }
+
     /// Returns length and start of the longest stall, for a load that ended at `at`.
     pub(super) fn finish(mut self, at: Nanos) -> (Nanos, Nanos) {
-        if self.open > 0 || !self.open_loop {
+        if self.is_waiting() {
             self.until(at);
         }
         self.longest
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.open > 0 || !self.open_loop
     }
 
     fn until(&mut self, at: Nanos) {

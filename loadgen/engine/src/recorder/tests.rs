@@ -194,6 +194,29 @@ fn without_any_acknowledged_write_the_gap_is_the_whole_load() {
 }
 
 #[test]
+fn writes_of_the_warm_up_end_gaps_and_stalls_and_are_not_counted() {
+    for open_loop in [false, true] {
+        // Each write takes 900 ms, and one is acknowledged every 10 ms.
+        let mut recorder = Recorder::new(open_loop, S, S);
+        for done in (900 * MS..=3 * S).step_by(10 * MS as usize) {
+            let write = ended(done - 900 * MS, done - 900 * MS, done, OutcomeKind::Ok);
+            if write.planned < S {
+                recorder.ended_from_warmup(&write);
+            } else {
+                recorder.ended(&write);
+            }
+            if (S..=2100 * MS).contains(&done) {
+                recorder.planned(done, 0);
+            }
+        }
+        let totals = recorder.finish(3 * S, 3 * S);
+        assert_eq!(totals.longest_write_gap, (10 * MS, S));
+        assert_eq!(totals.longest_stall, (10 * MS, S));
+        assert_eq!((totals.planned, totals.counts.ok), (111, 111));
+    }
+}
+
+#[test]
 fn refused_attempts_are_recorded_separately_from_the_answered_one() {
     let mut recorder = Recorder::new(true, 0, S);
     recorder.planned(0, 0);

@@ -304,6 +304,7 @@ impl Driver {
             self.recorder.ended(ended);
         } else {
             ended.class.add_to(&mut self.warmup);
+            self.recorder.ended_from_warmup(ended);
         }
     }
 
