@@ -3,7 +3,7 @@
 //! writes in flight into unknown ones.
 
 use super::core::{Core, Role};
-use super::progress::Progress;
+use super::types::NodeId;
 
 impl Core {
     /// The disk has synced something, which may be only a part of a large request.
@@ -35,18 +35,20 @@ impl Core {
 
     /// Whether the followers would be a quorum, but not without those whose disks have stalled.
     fn stalled_followers_prevent_election(&self) -> bool {
-        let are_quorum = |counts: &dyn Fn(&Progress) -> bool| {
-            self.quorum_reached(|id| u64::from(self.progress_of(id).is_some_and(counts))) > 0
-        };
-        are_quorum(&|_| true) && !are_quorum(&|follower| !self.has_stalled(follower))
+        let followers = self.quorum_reached(|id| u64::from(id != self.config.id));
+        let working = self.quorum_reached(|id| u64::from(id != self.config.id && !self.has_stalled(id)));
+        working < followers
     }
 
-    /// A follower reports its stall only after an election timeout. Until that report is due, it is enough that the follower answers
-    /// heartbeats and acknowledges nothing, although a broken connection could explain that too.
-    fn has_stalled(&self, follower: &Progress) -> bool {
+    /// Whether a follower answers heartbeats and acknowledges no entries. A broken connection could explain that too, so after the time
+    /// in which the follower would notice a stall, it must also report that it is unfit.
+    fn has_stalled(&self, peer: NodeId) -> bool {
+        let Some(follower) = self.progress_of(peer).filter(|_| self.responds(peer)) else {
+            return false;
+        };
         let timeouts = &self.config.election_ticks;
-        let is_report_due = self.disk_stalled_ticks > 2 * timeouts.end;
         let ticks_without_ack = follower.heartbeats_without_ack * self.config.heartbeat_ticks;
-        follower.fit == Some(false) || !is_report_due && ticks_without_ack >= timeouts.start / 2
+        let is_report_due = self.disk_stalled_ticks > 2 * timeouts.end;
+        ticks_without_ack >= timeouts.start / 2 && (!is_report_due || follower.fit == Some(false))
     }
 }

@@ -102,6 +102,25 @@ fn a_stalled_leader_stays_only_until_the_others_could_elect_another() {
 }
 
 #[test]
+fn the_stall_of_a_follower_that_no_longer_answers_keeps_no_leader() {
+    let mut cluster = three();
+    cluster.propose(1, "x");
+    run(&mut cluster, 200, &[2]);
+    cluster.disconnect(id(1), id(3));
+    run(&mut cluster, 20, &[2, 3]);
+    assert!(!cluster.leads(1));
+}
+
+#[test]
+fn a_follower_with_a_full_disk_can_vote_and_keeps_no_stalled_leader() {
+    let mut cluster = three();
+    cluster.node(3).core.set_unfit(true);
+    cluster.propose(1, "x");
+    run(&mut cluster, 35, &[2, 3]);
+    assert!(cluster.leads(2));
+}
+
+#[test]
 fn a_stalled_leader_steps_down_if_its_followers_only_get_no_entries() {
     let mut cluster = three();
     cluster.propose(1, "x");
