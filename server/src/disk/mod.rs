@@ -261,7 +261,7 @@ impl DiskFile for OsFile {
         let len = i64::try_from(len_bytes).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
         match fallocate(&self.0, FallocateFlags::FALLOC_FL_ZERO_RANGE, 0, len) {
             Ok(()) => Ok(true),
-            Err(Errno::EOPNOTSUPP | Errno::ENOSYS) => Ok(false),
+            Err(Errno::EOPNOTSUPP | Errno::ENOSYS | Errno::EINVAL) => Ok(false),
             Err(errno) => Err(errno.into()),
         }
     }

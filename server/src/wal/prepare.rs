@@ -240,6 +240,7 @@ impl Worker {
             Ok(filling) => filling,
             Err(error) => return Ok(Err(error)),
         };
+        self.stats.preparation_synced();
         if order.expects_large_frames
             && let Err(error) = filling.fill_without_writing()
         {
@@ -255,7 +256,7 @@ impl Worker {
                 filling.discard();
                 return Ok(Err(error));
             }
-            self.stats.zeros_synced();
+            self.stats.preparation_synced();
         }
         Ok(filling.finish(&self.dir))
     }

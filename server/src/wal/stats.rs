@@ -19,8 +19,8 @@ pub struct WalStats {
     bytes: AtomicU64,
     sync_ns_total: AtomicU64,
     sync_ns_max: AtomicU64,
-    /// Syncs of zeros for the next segment.
-    zero_syncs: AtomicU64,
+    /// Synced steps in the preparation of segments.
+    preparation_syncs: AtomicU64,
     segments: AtomicU64,
     full: AtomicBool,
     forgoes_spares: AtomicBool,
@@ -121,13 +121,13 @@ impl WalStats {
         self.space.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A number that grows as long as the disk works for the log. A commit that waits for its segment syncs nothing itself.
+    /// Grows with each commit, and with each step of the next segment: a commit that waits for that syncs nothing itself.
     pub(super) fn progress(&self) -> u64 {
-        self.snapshot().syncs + self.zero_syncs.load(Relaxed)
+        self.snapshot().syncs + self.preparation_syncs.load(Relaxed)
     }
 
-    pub(super) fn zeros_synced(&self) {
-        self.zero_syncs.fetch_add(1, Relaxed);
+    pub(super) fn preparation_synced(&self) {
+        self.preparation_syncs.fetch_add(1, Relaxed);
     }
 
     pub(super) fn synced(&self, bytes: u64, took: Duration) {

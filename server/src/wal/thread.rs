@@ -99,7 +99,7 @@ impl WalHandle {
         self.stats.set_forgoes_spares(forgoes);
     }
 
-    /// A number that grows as long as the disk works for the log.
+    /// See [`WalStats::progress`].
     pub(crate) fn progress(&self) -> u64 {
         self.stats.progress()
     }
@@ -268,5 +268,31 @@ mod planted {
                 write_at = Instant::now() + HOLD;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::disk::OsDisk;
+    use crate::raft::Position;
+    use crate::wal::WalOptions;
+
+    #[test]
+    fn the_preparation_of_a_segment_is_progress_of_the_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = WalOptions {
+            segment_bytes: 1 << 20,
+            ..WalOptions::new("n1")
+        };
+        let (wal, ..) = Wal::open(Arc::new(OsDisk), dir.path(), options, Position::default()).unwrap();
+        let commits = wal.stats().snapshot().syncs;
+        let handle = WalThread::start(wal, |_| {});
+        testkit::eventually("the file and its first zeros count", || {
+            let steps = handle.progress() - commits;
+            (steps >= 2).then_some(()).ok_or(format!("{steps} steps"))
+        });
     }
 }
