@@ -402,6 +402,27 @@ async fn the_warm_up_is_only_in_the_history() {
 }
 
 #[tokio::test]
+async fn answers_to_the_warm_up_count_in_the_throughput() {
+    let stub = Stub::start(1).await;
+    let warmup = Duration::from_millis(200);
+    let mut config = config(Arrivals::Closed { clients: 8 }, LOAD_MS_MAX);
+    config.warmup = warmup;
+    let outcome = run_until(stub.client(), config, |progress| {
+        stub.freeze(progress.elapsed <= warmup);
+        progress.counts.ok > 20
+    })
+    .await;
+    let (all, during) = (
+        outcome.warmup.ok + outcome.load.counts.ok,
+        outcome.load.ok_in_time,
+    );
+    assert!(
+        during >= Some(all - 8),
+        "only the last operation of each client is drained: {during:?} of {all}"
+    );
+}
+
+#[tokio::test]
 async fn compare_and_swap_expects_the_last_seen_value() {
     let stub = Stub::start(1).await;
     let mut config = config(Arrivals::Closed { clients: 2 }, LOAD_MS_MAX);

@@ -29,7 +29,7 @@ pub struct Summary {
 pub(crate) struct Aggregates {
     open_loop: bool,
     counts: [Counts; Operation::ALL.len()],
-    /// Successful operations that ended before the end of the load.
+    /// Operations that succeeded during the load, also those begun in the warm-up.
     ok_in_time: [u64; Operation::ALL.len()],
     errors: BTreeMap<Operation, ErrorCounts>,
     parts: [Latencies; 2],
@@ -63,6 +63,11 @@ impl Aggregates {
                 part.record(value);
             }
         }
+    }
+
+    /// Adds an operation of the warm-up to the throughput.
+    pub(super) fn answered_from_warmup(&mut self, operation: Operation) {
+        self.ok_in_time[operation as usize] += 1;
     }
 
     /// Adds the latencies of an operation whose interval is closed already.
@@ -153,7 +158,7 @@ impl Aggregates {
         }
     }
 
-    /// Successful operations that ended before the end of the load.
+    /// Operations that succeeded during the load, also those begun in the warm-up.
     pub(super) fn ok_in_time(&self) -> u64 {
         self.ok_in_time.iter().sum()
     }

@@ -125,7 +125,7 @@ pub struct Totals {
     pub counts: Counts,
     /// Results by operation and in total.
     pub summary: Summary,
-    /// Successful operations that ended before the end of the load.
+    /// Operations that succeeded during the load, also those begun in the warm-up.
     pub ok_in_time: u64,
     /// Length and start of the longest period of the load in which operations were pending and none was answered.
     pub longest_stall: (Nanos, Nanos),
@@ -255,12 +255,14 @@ impl Recorder {
         }
     }
 
-    /// Notes an operation of the warm-up that has ended. It is not counted, but its answer ends a gap or a stall of the measured load.
+    /// Notes an operation of the warm-up that has ended. Its outcome and latency are not recorded. An answer during the load is
+    /// throughput all the same, and ends a gap or a stall.
     pub(crate) fn ended_from_warmup(&mut self, ended: &Ended) {
         if ended.acknowledged_write {
             self.gap.until(ended.done);
         }
-        if ended.class == Class::Ok && ended.done <= self.load_ends {
+        if ended.class == Class::Ok && (self.begins..=self.load_ends).contains(&ended.done) {
+            self.aggregates.answered_from_warmup(ended.operation);
             self.stall.answered_from_warmup(ended.done);
         }
     }

@@ -194,7 +194,7 @@ fn without_any_acknowledged_write_the_gap_is_the_whole_load() {
 }
 
 #[test]
-fn writes_of_the_warm_up_end_gaps_and_stalls_and_are_not_counted() {
+fn writes_of_the_warm_up_that_end_during_the_load_are_throughput_and_end_gaps() {
     for open_loop in [false, true] {
         // Each write takes 900 ms, and one is acknowledged every 10 ms.
         let mut recorder = Recorder::new(open_loop, S, S);
@@ -213,6 +213,7 @@ fn writes_of_the_warm_up_end_gaps_and_stalls_and_are_not_counted() {
         assert_eq!(totals.longest_write_gap, (10 * MS, S));
         assert_eq!(totals.longest_stall, (10 * MS, S));
         assert_eq!((totals.planned, totals.counts.ok), (111, 111));
+        assert_eq!(totals.ok_in_time, 201, "100 a second");
     }
 }
 

@@ -22,7 +22,7 @@ pub struct Load {
     pub planned: u64,
     /// Outcomes of all operations.
     pub counts: Counts,
-    /// Successful operations without the drain at the end. Absent in older records.
+    /// Operations that succeeded during the load, also those begun in the warm-up. Absent in older records.
     #[serde(default)]
     pub ok_in_time: Option<u64>,
     /// Totals by operation.
@@ -191,7 +191,7 @@ impl AddAssign for Counts {
 pub struct OperationLoad {
     /// Outcomes.
     pub counts: Counts,
-    /// Successful operations without the drain at the end. Absent in older records.
+    /// Operations that succeeded during the load, also those begun in the warm-up. Absent in older records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ok_in_time: Option<u64>,
     /// Response time: from the planned start to the outcome, for `ok` operations. Absent in a closed loop.
