@@ -269,8 +269,9 @@ impl Log {
             self.applying
         );
         self.base = self.entries[count as usize - 1].position();
-        // Only the entries that stay are moved. The log will grow as long again.
-        let mut kept = Vec::with_capacity(self.entries.len());
+        // Only the entries that stay are moved. The log will grow about as long again. If it outgrew its capacity, all nodes would
+        // copy it at the same time, and room that is never written takes no memory.
+        let mut kept = Vec::with_capacity(2 * self.entries.len());
         kept.extend(self.entries.drain(count as usize..));
         self.compacted = std::mem::replace(&mut self.entries, kept);
         self.free_compacted();
