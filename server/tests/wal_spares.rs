@@ -15,18 +15,16 @@ struct Running {
     handle: WalHandle,
     reports: Receiver<Result<IoSeq, WalError>>,
     ios: Vec<Io>,
-    options: WalOptions,
-    entry_bytes: usize,
+}
+
+fn options() -> WalOptions {
+    small(512, 4 << 10)
 }
 
 impl Running {
     fn start() -> Running {
-        Running::with(small(512, 4 << 10), 400)
-    }
-
-    fn with(options: WalOptions, entry_bytes: usize) -> Running {
         let disk = MemDisk::default();
-        let (wal, ..) = open(&disk, &options).unwrap();
+        let (wal, ..) = open(&disk, &options()).unwrap();
         let (report, reports) = channel();
         let handle = WalThread::start(wal, move |outcome| drop(report.send(outcome)));
         let ios = Vec::new();
@@ -35,8 +33,6 @@ impl Running {
             handle,
             reports,
             ios,
-            options,
-            entry_bytes,
         }
     }
 
@@ -44,7 +40,7 @@ impl Running {
     fn append(&mut self, count: usize) -> Index {
         for _ in 0..count {
             let seq = self.ios.len() as u64 + 1;
-            self.ios.push(append(seq, &vec![seq as u8; self.entry_bytes]));
+            self.ios.push(append(seq, &[seq as u8; 400]));
             self.handle.submit(self.ios[seq as usize - 1].clone());
             let report = self.reports.recv_timeout(Duration::from_secs(60));
             assert_eq!(report.unwrap().unwrap(), seq);
@@ -58,22 +54,22 @@ fn spares(disk: &MemDisk) -> BTreeSet<String> {
     names.into_iter().filter(|name| name.contains("spare")).collect()
 }
 
-/// Cuts the power at every change of the disk, while the log grows by `entries` and is released, `rounds` times.
-fn survives_power_failures(log: &mut Running, rounds: usize, entries: usize) {
+#[test]
+fn a_power_failure_brings_back_nothing_of_a_recycled_segment() {
     let mut rng = Rng::new(testkit::seed_or(42));
+    let mut log = Running::start();
     let (mut recycled, mut snapshot) = (0, Position::default());
     log.disk.record_images();
-    for _ in 0..rounds {
+    for _ in 0..4 {
         let acknowledged = log.ios.len() as u64;
         log.append(1);
         let before = spares(&log.disk);
-        let last = log.append(entries);
+        let last = log.append(14);
         recycled += before.difference(&spares(&log.disk)).count();
         let written = model(&log.ios).entries;
         for image in log.disk.take_images() {
             let cut = MemDisk::of(image.power_cut(&mut rng, |rng| rng.chance(50)));
-            let options = log.options.clone();
-            let (_, found, info) = Wal::open(Arc::new(cut.clone()), &dir(), options, snapshot).unwrap();
+            let (_, found, info) = Wal::open(Arc::new(cut.clone()), &dir(), options(), snapshot).unwrap();
             assert_eq!((info.damage, found.suspect), (None, None));
             let from = found.base.index as usize;
             assert!(found.base.index <= snapshot.index);
@@ -87,20 +83,6 @@ fn survives_power_failures(log: &mut Running, rounds: usize, entries: usize) {
         log.append(1);
     }
     assert!(recycled > 0, "no spare was seen to go");
-}
-
-#[test]
-fn a_power_failure_brings_back_nothing_of_a_recycled_segment() {
-    let mut log = Running::start();
-    survives_power_failures(&mut log, 4, 14);
-    assert_eq!(log.disk.zero_ranges(), 0, "small frames get written zeros");
-}
-
-#[test]
-fn after_large_frames_the_file_system_clears_a_recycled_segment() {
-    let mut log = Running::with(small(512, 600 << 10), 260 << 10);
-    survives_power_failures(&mut log, 2, 8);
-    assert!(log.disk.zero_ranges() >= 7, "{}", log.disk.zero_ranges());
 }
 
 #[test]

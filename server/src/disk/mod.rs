@@ -62,13 +62,6 @@ pub trait DiskFile: Send + Sync {
     /// Sets the length of the file, fills it with zeros, and reserves the space if the file system can.
     fn allocate(&self, len_bytes: u64) -> io::Result<()>;
 
-    /// Makes the first `len_bytes` read as zeros and keeps their space reserved, without writing them. Durable after
-    /// [`DiskFile::sync_data`]. Returns false, and changes nothing, if the file system cannot do that.
-    #[doc(hidden)]
-    fn zero_range(&self, _len_bytes: u64) -> io::Result<bool> {
-        Ok(false)
-    }
-
     /// Asks the system to drop its cache of this file. After a failed sync the cache can hold bytes that never reached
     /// the device, and a log that is opened again must not rely on them. Advice only.
     fn forget_cache(&self) -> io::Result<()> {
@@ -254,19 +247,6 @@ impl DiskFile for OsFile {
     }
 
     #[cfg(target_os = "linux")]
-    fn zero_range(&self, len_bytes: u64) -> io::Result<bool> {
-        use nix::errno::Errno;
-        use nix::fcntl::{FallocateFlags, fallocate};
-
-        let len = i64::try_from(len_bytes).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
-        match fallocate(&self.0, FallocateFlags::FALLOC_FL_ZERO_RANGE, 0, len) {
-            Ok(()) => Ok(true),
-            Err(Errno::EOPNOTSUPP | Errno::ENOSYS | Errno::EINVAL) => Ok(false),
-            Err(errno) => Err(errno.into()),
-        }
-    }
-
-    #[cfg(target_os = "linux")]
     fn forget_cache(&self) -> io::Result<()> {
         use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 
@@ -284,15 +264,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-
-    #[test]
-    fn a_range_is_zeroed_whole_or_left_as_it_is() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = OsDisk.create(&dir.path().join("file")).unwrap();
-        file.write_all_at(&[7; 8192], 0).unwrap();
-        let expected = if file.zero_range(8192).unwrap() { 0 } else { 7 };
-        assert_eq!(read_up_to(&*file, 0, 9000).unwrap(), [expected; 8192]);
-    }
 
     #[test]
     fn a_file_system_that_cannot_make_names_durable_is_named_as_the_cause() {

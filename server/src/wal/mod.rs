@@ -4,7 +4,7 @@
 //!
 //! The log consists of segments, files of fixed size. Each is filled with zeros before its use, gradually while the
 //! previous one is in use, so that a group commit is one `write` and one `fdatasync` that changes no metadata. While
-//! frames are large, the file system provides the zeros without writing them.
+//! frames are large, segments are new files whose zeros are not written.
 //!
 //! Requests from the core ([`Io`]) queue up for one [thread](WalThread). It takes all of them, encodes them into one
 //! [frame], writes and syncs it, and reports the last number. Meanwhile the next group accumulates: there is no timer,

@@ -2,7 +2,7 @@
 //! and the nodes of a cluster, whose logs grow alike, would do it at the same time.
 //!
 //! Written zeros spare each sync a change of metadata, and double the bytes that the disk gets. For large frames that is a loss, so
-//! after a segment of those the file system is asked to fill the next one without writing.
+//! after a segment of those the next one is a new file whose space is only reserved.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -229,7 +229,12 @@ impl Worker {
         let unfinished = self.dir.join(unfinished_name(number));
         let segment_bytes = self.options.segment_bytes;
         let disk = &*self.disk;
-        let recycled = self.spares.take(&unfinished, segment_bytes);
+        let recycled = if order.expects_large_frames {
+            self.spares.remove_one();
+            None
+        } else {
+            self.spares.take(&unfinished, segment_bytes)
+        };
         let begun =
             UnfinishedSegment::begin(disk, unfinished, recycled, number, segment_bytes, &self.options);
         if !self.stats.keeps_spares() {
@@ -241,11 +246,8 @@ impl Worker {
             Err(error) => return Ok(Err(error)),
         };
         self.stats.preparation_synced();
-        if order.expects_large_frames
-            && let Err(error) = filling.fill_without_writing()
-        {
-            filling.discard();
-            return Ok(Err(error));
+        if order.expects_large_frames {
+            filling.skip_zeros();
         }
         while !filling.is_full() {
             // When the log is closed, the incomplete file stays until the next start: it proves that the segment before

@@ -13,6 +13,7 @@
 //! Frames start at multiples of `align_bytes`, the first one at `align_bytes`. If there is room before it, a copy of
 //! the header follows in the next sector.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::WalError;
@@ -174,6 +175,7 @@ pub(super) struct UnfinishedSegment<'a> {
     file: Box<dyn DiskFile>,
     number: u64,
     segment_bytes: u64,
+    is_recycled: bool,
     filled_bytes: u64,
 }
 
@@ -187,6 +189,7 @@ impl<'a> UnfinishedSegment<'a> {
         segment_bytes: u64,
         options: &'a WalOptions,
     ) -> Result<UnfinishedSegment<'a>, WalError> {
+        let is_recycled = recycled.is_some();
         let file = recycled
             .map_or_else(|| disk.create(&path), Ok)
             .map_err(|source| WalError::io("create the log segment", &path, source))?;
@@ -197,6 +200,7 @@ impl<'a> UnfinishedSegment<'a> {
             file,
             number,
             segment_bytes,
+            is_recycled,
             filled_bytes: 0,
         };
         let dir = filling.path.parent().unwrap_or(Path::new("."));
@@ -210,7 +214,7 @@ impl<'a> UnfinishedSegment<'a> {
         }
     }
 
-    /// Bytes filled with zeros and synced so far.
+    /// Bytes filled with zeros so far.
     pub(super) fn filled_bytes(&self) -> u64 {
         self.filled_bytes
     }
@@ -232,14 +236,13 @@ impl<'a> UnfinishedSegment<'a> {
         Ok(())
     }
 
-    /// Lets the file system fill the whole file with zeros, if it can do that without writing them.
-    pub(super) fn fill_without_writing(&mut self) -> Result<(), WalError> {
-        let failed = |source| WalError::io("fill the log segment", &self.path, source);
-        if self.file.zero_range(self.segment_bytes).map_err(failed)? {
-            self.file.sync_data().map_err(failed)?;
+    /// Takes a file that is not recycled as filled, since it reads as zeros. Unless the file system has not reserved its space: then
+    /// only writing them shows in time that the disk is full.
+    pub(super) fn skip_zeros(&mut self) {
+        let reserved_bytes = std::fs::metadata(&self.path).map_or(0, |file| file.blocks() * 512);
+        if !self.is_recycled && reserved_bytes >= self.segment_bytes {
             self.filled_bytes = self.segment_bytes;
         }
-        Ok(())
     }
 
     /// Writes the header. Afterwards everything but the name is durable.

@@ -61,6 +61,12 @@ impl Spares {
         taken
     }
 
+    /// Frees the space of one spare, for a segment that is a new file.
+    pub(super) fn remove_one(&self) {
+        let spare = self.paths().pop();
+        spare.iter().for_each(|spare| self.remove(spare));
+    }
+
     /// Frees the space of all spares.
     pub(super) fn clear(&self) {
         let spares = std::mem::take(&mut *self.paths());

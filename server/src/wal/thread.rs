@@ -275,9 +275,11 @@ mod planted {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use std::ops::Range;
+
     use super::*;
     use crate::disk::OsDisk;
-    use crate::raft::Position;
+    use crate::raft::{Entry, HardState, Position};
     use crate::wal::WalOptions;
 
     #[test]
@@ -294,5 +296,54 @@ mod tests {
             let steps = handle.progress() - commits;
             (steps >= 2).then_some(()).ok_or(format!("{steps} steps"))
         });
+    }
+
+    /// Appends entries, each with a commit of its own, and releases all but the last. Returns the steps of preparation.
+    fn append(handle: &WalHandle, reports: &Receiver<IoSeq>, indexes: Range<Index>, bytes: usize) -> u64 {
+        let steps = || handle.progress() - handle.stats().syncs;
+        let before = steps();
+        for index in indexes {
+            let entry = Entry {
+                term: 1,
+                index,
+                payload: vec![index as u8 | 1; bytes].into(),
+                ..Entry::default()
+            };
+            handle.submit(Io {
+                seq: index,
+                hard_state: Some(HardState { term: 1, vote: None }),
+                entries: [entry].into(),
+                ..Io::default()
+            });
+            assert_eq!(reports.recv_timeout(Duration::from_secs(60)), Ok(index));
+            handle.release(index - 1);
+        }
+        steps() - before
+    }
+
+    #[test]
+    fn zeros_are_written_ahead_of_small_frames_only() {
+        let dir = tempfile::tempdir().unwrap();
+        let options = WalOptions {
+            segment_bytes: 1 << 20,
+            ..WalOptions::new("n1")
+        };
+        let open = |snapshot| Wal::open(Arc::new(OsDisk), dir.path(), options.clone(), snapshot).unwrap();
+        let (report, reports) = channel();
+        let handle = WalThread::start(open(Position::default()).0, move |seq| {
+            report.send(seq.unwrap()).unwrap();
+        });
+        // Three of these fill a segment, whose only step is the creation of its file.
+        append(&handle, &reports, 1..10, 300 << 10);
+        let steps = append(&handle, &reports, 10..40, 300 << 10);
+        assert!((9..=11).contains(&steps), "{steps} steps for ten segments");
+        let steps = append(&handle, &reports, 40..140, 100 << 10);
+        assert!(steps >= 16, "{steps} steps for ten segments");
+        append(&handle, &reports, 140..151, 300 << 10);
+        handle.shutdown();
+
+        let (_, recovered, info) = open(Position { term: 1, index: 149 });
+        assert_eq!((info.damage, recovered.suspect), (None, None));
+        assert_eq!(recovered.entries.last().unwrap().payload, vec![151; 300 << 10]);
     }
 }

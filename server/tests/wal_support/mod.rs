@@ -192,7 +192,6 @@ struct Inner {
     /// An image after every change, if wanted.
     images: Option<Vec<DiskState>>,
     syncs: u64,
-    zero_ranges: u64,
 }
 
 /// The disk.
@@ -208,11 +207,6 @@ impl MemDisk {
         let disk = MemDisk::default();
         disk.lock_inner().state = state;
         disk
-    }
-
-    /// How often a file was cleared without a write.
-    pub(crate) fn zero_ranges(&self) -> u64 {
-        self.lock_inner().zero_ranges
     }
 
     fn lock_inner(&self) -> MutexGuard<'_, Inner> {
@@ -451,11 +445,6 @@ impl DiskFile for MemFile {
             state.files[self.file].live.resize(len_bytes as usize, 0);
         });
         Ok(())
-    }
-
-    fn zero_range(&self, len_bytes: u64) -> io::Result<bool> {
-        self.disk.lock_inner().zero_ranges += 1;
-        self.write_all_at(&vec![0; len_bytes as usize], 0).map(|()| true)
     }
 
     fn forget_cache(&self) -> io::Result<()> {
