@@ -12,6 +12,7 @@ use crate::history::History;
 use super::general::{SearchResult, brute_force};
 use super::linearizable::{KeyResult, Parameters, check_keys, search};
 use super::register::{Action, NEVER, Op, Register, ValueNumbers};
+use super::witness::seconds;
 use super::{SEARCH_BUDGET, models, unique, zones};
 
 /// What random histories contain.
@@ -106,7 +107,7 @@ fn random_history(rng: &mut ChaCha8Rng, shape: Shape) -> Vec<Event> {
     events
 }
 
-fn event(process: u64, f: Function, value: Value, time: u64) -> Event {
+pub(crate) fn event(process: u64, f: Function, value: Value, time: u64) -> Event {
     let key = String::from("k");
     let kind = EventKind::Invoke;
     Event::bare(process, kind, f, key, value, time)
@@ -138,15 +139,54 @@ fn proves_by_itself(ops: &[Op], history: &History, witness: &Witness) -> bool {
     !is_linearizable(&ops.iter().filter_map(hidden).collect::<Vec<_>>())
 }
 
-/// Checks the operations of a witness alone. They must be a violation, and an unwritten value is the reason only if it was before.
-fn assert_holds_alone(witness: &Witness, all: &[Event]) {
-    let shown = witness.operations.iter().cloned();
+/// The events of some operations, each in a process of its own.
+pub(crate) fn events_of(operations: &[(Event, Option<Event>)]) -> Vec<Event> {
     let mut events = Vec::new();
-    for ((invocation, completion), process) in shown.zip(0..) {
+    for ((invocation, completion), process) in operations.iter().cloned().zip(0..) {
         let both = std::iter::once(invocation).chain(completion);
         events.extend(both.map(|event| Event { process, ..event }));
     }
-    let alone = History::new(&events).unwrap();
+    events
+}
+
+/// The witness of a history of one key, if it is a violation.
+pub(crate) fn witness_of(events: &[Event], data_type: &str) -> Option<Witness> {
+    let parameters = Parameters {
+        data_type,
+        ..parameters(SEARCH_BUDGET)
+    };
+    match check_keys(&History::new(events).unwrap(), parameters).pop()? {
+        KeyResult::NotLinearizable(witness) => Some(*witness),
+        KeyResult::Linearizable { .. } => None,
+        KeyResult::Unknown(reason) => panic!("{reason}"),
+    }
+}
+
+/// Checks that the read which a sentence accuses is the first operation that went wrong, and that the proof needs it. No two times may
+/// be equal.
+pub(crate) fn assert_accuses_the_first(witness: &Witness, all: &[Event], data_type: &str) {
+    let Some(rest) = witness.sentence.strip_prefix("the store returned ") else {
+        return;
+    };
+    let (_, when) = rest.split_once(" at ").unwrap();
+    let ends = witness.operations.iter().filter_map(|(_, end)| end.as_ref());
+    let accused = ends.filter(|end| end.f == Function::Read && when.starts_with(&seconds(end.time)));
+    let time = accused.map(|end| end.time).min().unwrap();
+    for mut events in [events_of(&witness.operations), all.to_vec()] {
+        events.retain(|event| event.time < time);
+        assert_eq!(
+            witness_of(&events, data_type),
+            None,
+            "{}\n{}",
+            witness.sentence,
+            json_lines(all)
+        );
+    }
+}
+
+/// Checks the operations of a witness alone. They must be a violation, and an unwritten value is the reason only if it was before.
+pub(crate) fn assert_holds_alone(witness: &Witness, all: &[Event], data_type: &str) {
+    let events = events_of(&witness.operations);
     let context = || {
         format!(
             "{}\n{}of\n{}",
@@ -155,10 +195,15 @@ fn assert_holds_alone(witness: &Witness, all: &[Event]) {
             json_lines(all)
         )
     };
-    let KeyResult::NotLinearizable(again) = &check_keys(&alone, parameters(SEARCH_BUDGET))[0] else {
+    let Some(again) = &witness_of(&events, data_type) else {
         panic!("no violation: {}", context());
     };
-    for reason in ["never written", "a write that had failed"] {
+    for reason in [
+        "never written",
+        "never added",
+        "never appended",
+        "a write that had failed",
+    ] {
         let [before, now] = [witness, again].map(|witness| witness.sentence.contains(reason));
         assert!(before || !now, "{}, not {}", again.sentence, context());
     }
@@ -226,7 +271,11 @@ fn compare(shape: Shape) -> [usize; 2] {
                     witness.sentence,
                     json_lines(&events)
                 );
-                assert_holds_alone(witness, &events);
+                assert_holds_alone(witness, &events, "register");
+                // A value that nobody wrote is reported even if something else went wrong before.
+                if !shape.ties && witness.sentence.contains("although") {
+                    assert_accuses_the_first(witness, &events, "register");
+                }
                 if !shape.repeated && !shape.deletes {
                     assert!(
                         proves_by_itself(&register.ops, &history, witness),

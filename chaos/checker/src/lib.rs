@@ -23,6 +23,7 @@ mod budget;
 mod compat;
 mod convergence;
 mod data_type;
+mod earliest;
 mod general;
 mod groups;
 pub mod history;
@@ -226,6 +227,7 @@ pub fn verdict(checks: Vec<Check>) -> Verdict {
             format!("{made} passed{}", not_checked(&checks))
         }
         Some(check) => match &check.witness {
+            Some(witness) if witness.key.is_empty() => format!("{}: {}", check.name, witness.sentence),
             Some(witness) => format!("{}: {} ({})", check.name, witness.sentence, witness.key),
             None => format!("{}: {}", check.name, check.detail),
         },

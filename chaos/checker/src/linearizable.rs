@@ -9,11 +9,11 @@ use record::{Check, CheckName, CheckStatus, EventKind, Witness};
 
 use super::budget::Budget;
 use super::general::{self, SearchResult};
-use super::register::{ABSENT, Op, OperationsByKey, Register, ValueNumbers};
+use super::register::{ABSENT, NEVER, Op, OperationsByKey, Register, ValueNumbers};
 use super::unique::{self, Ambiguous};
 use super::witness::Explainer;
 use super::zones;
-use super::{models, objects};
+use super::{earliest, models, objects};
 use crate::history::History;
 
 /// The result for one key.
@@ -191,7 +191,7 @@ fn check_key(history: &History, key: usize, register: &Register, parameters: Par
     let never_written = unwritten(register);
     let broken = |mut witness: Witness| {
         if let Some(seen_by) = never_written
-            .or_else(|| first_observer(register))
+            .or_else(|| early_observer(register))
             .filter(|_| parameters.initial.is_none())
         {
             witness.sentence += &explainer.initial_value_hint(seen_by);
@@ -204,7 +204,9 @@ fn check_key(history: &History, key: usize, register: &Register, parameters: Par
     let why_searched = match unique::unique_writes(register) {
         Ok(writes) => match zones::check(&writes) {
             Ok(()) => return KeyResult::Linearizable { searched: false },
-            Err(contradiction) if !writes.by_index => return broken(explainer.contradiction(&contradiction)),
+            Err(contradiction) if !writes.by_index => {
+                return broken(explainer.contradiction(&earliest::contradiction(&writes, contradiction)));
+            }
             // The deletes were distinguished by the indexes in the responses. The violation may come from wrong indexes alone, which
             // the check `index_order` reports; here the results must contradict each other without them.
             Err(_) => "no linearization agrees with the indexes in the responses",
@@ -224,7 +226,7 @@ fn check_key(history: &History, key: usize, register: &Register, parameters: Par
                         register,
                         ..explainer
                     }
-                    .contradiction(&contradiction),
+                    .contradiction(&earliest::contradiction(&writes, contradiction)),
                 );
             }
             "a failed compare-and-swap does not report the value that it found"
@@ -246,11 +248,22 @@ pub(super) fn search(register: &Register, budget: usize) -> SearchResult {
     models::register::check(&calls, budget)
 }
 
-/// The first operation to complete that saw a value.
-fn first_observer(register: &Register) -> Option<usize> {
+/// The first operation to complete that saw a value before any write of it began, and before the key was known to have another one.
+fn early_observer(register: &Register) -> Option<usize> {
+    let mut written_from = vec![NEVER; register.values as usize];
+    for op in register.ops.iter().rev() {
+        if let Some(value) = op.action.written() {
+            written_from[value as usize] = op.start;
+        }
+    }
     let observers = register.ops.iter().enumerate();
     let observers = observers.filter(|(_, op)| !op.is_unknown() && op.action.observed().is_some());
-    observers.min_by_key(|(_, op)| op.end).map(|(number, _)| number)
+    let first_end = observers.clone().map(|(_, op)| op.end).min()?;
+    let early = observers.filter(|(_, op)| {
+        let is_unwritten = |value| value != ABSENT && op.end < written_from[value as usize];
+        op.start <= first_end && op.action.observed().is_some_and(is_unwritten)
+    });
+    early.min_by_key(|(_, op)| op.end).map(|(number, _)| number)
 }
 
 /// The first operation to complete that saw a value which was never written.

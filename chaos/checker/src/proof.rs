@@ -9,9 +9,13 @@ use super::register::{ABSENT, Action, Op, Register, ValueId};
 /// The most operations in a proof.
 pub(super) const OPERATIONS_MAX: usize = 16;
 /// The most operations before the end of a failed search among which a proof is looked for.
-const WINDOW_MAX: usize = 64;
+pub(super) const WINDOW_MAX: usize = 64;
 /// The budget of a search among those.
-const WINDOW_STEPS_MAX: usize = 20_000;
+pub(super) const WINDOW_STEPS_MAX: usize = 20_000;
+/// The most sources of one operation in a proof that has no room for all.
+const NEAR_SOURCES_MAX: usize = 3;
+/// The end of the sentence if the operations shown are no proof by themselves.
+pub(super) const INCOMPLETE: &str = "; that takes more operations to show than are listed";
 
 /// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there.
 pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
@@ -77,9 +81,9 @@ impl Ops<'_> {
         std::iter::successors(Some(number), move |number| self.source(*number)).take(WINDOW_MAX)
     }
 
-    /// The first compare-and-swap that leads to this operation and was also invoked after `time`, or else the operation itself.
-    pub(super) fn first_swap_after(self, time: i64, number: usize) -> usize {
-        let is_late = |op: &Op| matches!(op.action, Action::Swap(..)) && !op.is_unknown() && op.start > time;
+    /// The first change that leads to this operation and was also invoked after `time`, or else the operation itself.
+    pub(super) fn first_change_after(self, time: i64, number: usize) -> usize {
+        let is_late = |op: &Op| !op.is_unknown() && op.start > time;
         let earlier = self.ancestry(number).skip(1);
         earlier
             .take_while(|other| is_late(&self.0[*other]))
@@ -100,6 +104,26 @@ impl Ops<'_> {
             }
         }
         true
+    }
+
+    /// Adds the sources that lead back to a write or a chosen operation in a few steps. Returns the operations that still have none.
+    pub(super) fn add_near_sources(self, chosen: &mut Vec<usize>) -> Vec<usize> {
+        for number in chosen.clone() {
+            let near = Vec::from_iter(self.ancestry(number).take(NEAR_SOURCES_MAX + 1));
+            let last = near.iter().position(|one| self.has_source(chosen, *one));
+            if let Some(last) = last.filter(|last| chosen.len() + last <= OPERATIONS_MAX) {
+                chosen.extend(&near[1..=last]);
+            }
+        }
+        let mut open = Vec::from_iter(
+            chosen
+                .iter()
+                .copied()
+                .filter(|number| !self.has_source(chosen, *number)),
+        );
+        open.sort_by_key(|number| self.0[*number].action.observed());
+        open.dedup_by_key(|number| self.0[*number].action.observed());
+        open
     }
 
     /// A proof that no linearization has `stuck`, if one is found near it. It is `usual`, with its sources, if that suffices.

@@ -2,7 +2,7 @@
 
 use record::{Nanos, Witness};
 
-use super::proof::{OPERATIONS_MAX, Ops, without_impossible_swaps};
+use super::proof::{INCOMPLETE, OPERATIONS_MAX, Ops, without_impossible_swaps};
 use super::register::{ABSENT, Action, Op, Register};
 use super::zones::{Contradiction, Zone};
 use crate::history::{History, Operation};
@@ -171,10 +171,7 @@ impl<'a> Explainer<'a> {
         );
         match proof {
             Some(proof) => self.of_operations(sentence, proof),
-            None => self.of_operations(
-                sentence + "; that takes more operations to show than are listed",
-                usual,
-            ),
+            None => self.of_operations(sentence + INCOMPLETE, usual),
         }
     }
 
@@ -239,12 +236,11 @@ impl<'a> Explainer<'a> {
         ];
         let late = last_to_start(older).expect("an initial value without reads conflicts with nothing");
         let acknowledged = first_to_end(newer).expect("the initial value is never the newer one");
-        // Of a chain of compare-and-swaps, show the first one that went wrong, and begin just before it.
+        // Of a chain of compare-and-swaps, begin just before the one that went wrong.
         let (ops, end_of) = (self.ops(), |number: usize| self.register.ops[number].end);
-        let late = ops.first_swap_after(end_of(acknowledged), late);
         let first = first_to_end(older);
         let began = last_to_start(newer)
-            .map(|began| first.map_or(began, |first| ops.first_swap_after(end_of(first), began)));
+            .map(|began| first.map_or(began, |first| ops.first_change_after(end_of(first), began)));
         let first = first.zip(began).map(|(first, began)| {
             let is_swap = |number: &usize| matches!(self.register.ops[*number].action, Action::Swap(..));
             let mut swaps = ops.ancestry(late).skip(1).filter(is_swap);
@@ -258,8 +254,13 @@ impl<'a> Explainer<'a> {
             self.had_completed(acknowledged)
         );
         if let (Some(first), Some(began)) = (first, began) {
+            let link = if end_of(first) < end_of(acknowledged) {
+                "before that"
+            } else {
+                "also"
+            };
             sentence += &format!(
-                "; before that, {}, and {}",
+                "; {link}, {}, and {}",
                 self.had_completed(first),
                 self.only_began(began)
             );
@@ -269,7 +270,7 @@ impl<'a> Explainer<'a> {
     }
 
     /// Selects the operations of a witness from `numbers`, most important first. An operation of unknown outcome proves nothing by itself,
-    /// so one that observed its effect comes first. The writes of all observed values follow, as far as there is room.
+    /// so one that observed its effect comes first. The writes of all observed values follow, if there is room for all.
     fn witness(&self, mut sentence: String, numbers: &[usize]) -> Witness {
         let is_unknown = |number: &usize| self.register.ops[*number].is_unknown();
         let proofs = numbers
@@ -281,8 +282,15 @@ impl<'a> Explainer<'a> {
                 chosen.push(number);
             }
         }
+        let core = chosen.len();
         if !self.ops().add_sources(&mut chosen) {
-            sentence += "; earlier compare-and-swaps, which led to these values, are not listed";
+            chosen.truncate(core);
+            let open = self.ops().add_near_sources(&mut chosen);
+            let values = Vec::from_iter(open.iter().map(|number| display_value(self.observed(*number))));
+            sentence += &format!(
+                "; the proof starts from {}: the compare-and-swaps that led there are not listed",
+                values.join(" and ")
+            );
         }
         self.of_operations(sentence, chosen)
     }
@@ -322,7 +330,8 @@ impl<'a> Explainer<'a> {
         let known = observers
             .iter()
             .copied()
-            .find(|number| !self.register.ops[*number].is_unknown());
+            .filter(|number| !self.register.ops[*number].is_unknown())
+            .min_by_key(|number| self.register.ops[*number].end);
         known.or_else(|| {
             let unknown = observers.into_iter();
             unknown

@@ -329,8 +329,8 @@ fn find_conflict(zones: Zones) -> Result<(), Contradiction> {
     inside.min_by_key(conflict_time).map_or(Ok(()), Err)
 }
 
-/// Determines which of two conflicting chains is the older one: its value was observed again after the newer one, so it has the later
-/// start. The initial value is always older.
+/// Takes the chain with the later start for the older one, whose value was observed again; [`earliest`](super::earliest) corrects that
+/// for a proof. The initial value is always older.
 fn conflict_between(a: Zone, b: Zone) -> Contradiction {
     let is_start = |zone: &Zone| zone.first_to_end.is_none();
     let a_is_older = is_start(&a) || (!is_start(&b) && a.last_start > b.last_start);
