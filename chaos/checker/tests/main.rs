@@ -10,6 +10,7 @@ mod history_formats;
 mod known_histories;
 mod online;
 mod planted;
+mod proofs;
 mod recorder;
 mod saved_files;
 mod support;

@@ -44,9 +44,9 @@ pub(crate) fn is_exact(name: &str, calls: &[Call<RecordedCall<'_>>]) -> bool {
     texts(name, calls).is_some_and(|calls| pieces::are_unique(&calls))
 }
 
-/// Up to four calls that contradict each other. The first is the one in [`SearchResult::NotLinearizable`].
-pub(crate) fn conflict(name: &str, calls: &[Call<RecordedCall<'_>>], stuck_at: usize) -> Vec<usize> {
-    texts(name, calls).map_or_else(|| vec![stuck_at], |calls| pieces::conflict(&calls, stuck_at))
+/// The calls on a text with unique pieces that contradict each other once the one at `stuck_at` has completed.
+pub(crate) fn conflict(name: &str, calls: &[Call<RecordedCall<'_>>], stuck_at: usize) -> Option<Vec<usize>> {
+    pieces::conflict(&texts(name, calls)?, stuck_at)
 }
 
 fn texts<'a>(name: &str, calls: &[Call<RecordedCall<'a>>]) -> Option<Vec<Call<text::Op<'a>>>> {

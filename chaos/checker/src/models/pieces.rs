@@ -49,14 +49,12 @@ pub(super) fn are_unique(calls: &[Call<Op<'_>>]) -> bool {
     Pieces::of(calls).is_some()
 }
 
-/// Up to four calls that contradict each other once the one at `stuck_at` has completed. That one comes first.
-pub(super) fn conflict(calls: &[Call<Op<'_>>], stuck_at: usize) -> Vec<usize> {
-    let found = Pieces::of(calls).and_then(|pieces| pieces.explain(calls, calls[stuck_at].end).err());
-    let others = found.into_iter().flatten().filter(|number| *number != stuck_at);
-    let mut conflict: Vec<usize> = std::iter::once(stuck_at).chain(others).collect();
+/// The calls that contradict each other once the one at `stuck_at` has completed; `None` if the pieces are not unique.
+pub(super) fn conflict(calls: &[Call<Op<'_>>], stuck_at: usize) -> Option<Vec<usize>> {
+    let mut conflict = Pieces::of(calls)?.explain(calls, calls[stuck_at].end).err()?;
+    conflict.sort_unstable();
     conflict.dedup();
-    conflict.truncate(4);
-    conflict
+    Some(conflict)
 }
 
 /// All pieces in order, each with the number of its call.

@@ -1,5 +1,12 @@
 //! Checks the operations on one key with the model of its data type: list, text, set, counter or mutex.
 
+mod counter;
+mod elements;
+mod mutex;
+mod prefix;
+#[cfg(test)]
+mod tests;
+
 use record::{EventKind, Function, Nanos, Witness};
 
 use super::general::{Call, NEVER, SearchResult};
@@ -7,6 +14,7 @@ use super::linearizable::{KeyResult, Parameters, RAISE_BUDGET};
 use super::models::{self, RecordedCall};
 use super::witness::{display_result, display_time, display_value};
 use crate::history::{ABSENT, History, NOT_REPORTED, Operation, ValueId};
+use prefix::Prefix;
 
 /// Checks one key. Ignores failed operations and reads of unknown outcome.
 pub(super) fn check_key(history: &History, operations: &[u32], parameters: Parameters<'_>) -> KeyResult {
@@ -49,15 +57,8 @@ pub(super) fn check_key(history: &History, operations: &[u32], parameters: Param
             searched: !models::is_exact(parameters.data_type, &calls),
         },
         Ok(SearchResult::NotLinearizable { stuck_at }) => {
-            let conflict = models::conflict(parameters.data_type, &calls, stuck_at).into_iter();
-            let conflict: Vec<u32> = conflict
-                .filter_map(|call| call.checked_sub(calls.len() - kept.len()))
-                .map(|call| kept[call])
-                .collect();
-            KeyResult::NotLinearizable(Box::new(match parameters.data_type {
-                "mutex" => mutex_witness(history, operations, conflict[0]),
-                data_type => witness(history, &conflict, data_type),
-            }))
+            let prefix = Prefix::new(history, parameters.data_type, &calls, stuck_at, parameters.budget);
+            KeyResult::NotLinearizable(Box::new(witness(history, &prefix, &kept)))
         }
         Ok(SearchResult::BudgetSpent) => KeyResult::Unknown(format!("the search gave up; {RAISE_BUDGET}")),
         Err(unsupported) => KeyResult::Unknown(unsupported.to_string()),
@@ -100,45 +101,68 @@ impl<'a> CallValues<'a> {
     }
 }
 
-/// Describes an operation that cannot be linearized, with others that contradict it.
-fn witness(history: &History, conflict: &[u32], data_type: &str) -> Witness {
-    let operation = &history.operations()[conflict[0] as usize];
-    let who = history.node(operation).unwrap_or("the store");
-    let when = display_time(history, operation.end().unwrap_or(operation.start));
-    let what = match operation.result {
-        NOT_REPORTED => format!(
-            "acknowledged {} of {}",
-            operation.f.as_str(),
-            display_value(history.value(operation.argument))
-        ),
-        seen if data_type == "text" => format!("returned {}", text_end(history, seen)),
-        _ => format!("returned {}", display_result(history, operation)),
+/// Describes the operation that cannot be linearized. `kept` has the operation of each call, apart from that of an initial value.
+fn witness(history: &History, prefix: &Prefix<'_>, kept: &[u32]) -> Witness {
+    let (all, data_type) = (history.operations(), prefix.data_type);
+    let number = |call: usize| Some(kept[call.checked_sub(prefix.calls.len() - kept.len())?]);
+    let numbers = |calls: &[usize]| Vec::from_iter(calls.iter().copied().filter_map(number));
+    let accused = number(prefix.accused).expect("an initial value contradicts nothing");
+    let operation = &all[accused as usize];
+    let (sentence, mut selection) = if data_type == "mutex" {
+        let process = |call| number(call).map(|number| all[number as usize].process);
+        let selection = mutex::select(prefix, |one, other| process(one) == process(other));
+        (
+            mutex_sentence(history, &numbers(&selection.shown), accused),
+            selection,
+        )
+    } else {
+        let (argument, selection) = prefix.prove();
+        let reason = argument.reason.unwrap_or_else(|| {
+            let range = (data_type == "counter").then(|| counter::within_range(prefix));
+            format!(
+                "{}{}; no linearization of the operations on this {data_type} allows that",
+                range.unwrap_or_default(),
+                contradictions(history, operation, &numbers(&argument.core), data_type)
+            )
+        });
+        let who = history.node(operation).unwrap_or("the store");
+        let (what, when) = (
+            operand(history, operation, data_type),
+            prefix.ended(prefix.accused),
+        );
+        (format!("{who} returned {what} at {when}{reason}"), selection)
     };
-    let contradictions = contradictions(history, operation, &conflict[1..]);
+    selection.shown.sort_unstable();
+    let shown = numbers(&selection.shown).into_iter();
     Witness {
         key: history.key(operation.key).to_owned(),
-        sentence: format!(
-            "{who} {what} at {when}{contradictions}; no linearization of the operations on this {data_type} allows that"
-        ),
-        operations: conflict
-            .iter()
-            .map(|number| history.both_ends(*number as usize))
-            .collect(),
+        sentence: sentence + selection.omission,
+        operations: shown.map(|number| history.both_ends(number as usize)).collect(),
+    }
+}
+
+/// The result of a read or the argument of a change, for a message.
+fn operand(history: &History, operation: &Operation, data_type: &str) -> String {
+    match (operation.f, data_type) {
+        (Function::Read, "text") => text_end(history, operation.result),
+        (Function::Read, _) => display_result(history, operation),
+        (_, "text") => text_end(history, operation.argument),
+        _ => display_value(history.value(operation.argument)),
     }
 }
 
 /// Describes the operations that contradict another one and had completed before it did.
-fn contradictions(history: &History, operation: &Operation, others: &[u32]) -> String {
+fn contradictions(history: &History, operation: &Operation, others: &[u32], data_type: &str) -> String {
     let ended = others.iter().filter_map(|number| {
         let other = &history.operations()[*number as usize];
         let ended = |end: &Nanos| other.outcome == EventKind::Ok && Some(*end) <= operation.end();
         let end = other.end().filter(ended)?;
         let what = match other.f {
-            Function::Read => format!("{} had been returned", text_end(history, other.result)),
+            Function::Read => format!("{} had been returned", operand(history, other, data_type)),
             f => format!(
                 "{} of {} had been acknowledged",
                 f.as_str(),
-                text_end(history, other.argument)
+                operand(history, other, data_type)
             ),
         };
         Some(format!("{what} at {}", display_time(history, end)))
@@ -164,7 +188,7 @@ fn text_end(history: &History, value: ValueId) -> String {
 }
 
 /// Describes a mutex that was acquired while another process held it, or released by a process that did not hold it.
-fn mutex_witness(history: &History, operations: &[u32], number: u32) -> Witness {
+fn mutex_sentence(history: &History, operations: &[u32], number: u32) -> String {
     let all = history.operations();
     let operation = &all[number as usize];
     let end = |one: &Operation| one.end().filter(|_| one.outcome == EventKind::Ok);
@@ -202,10 +226,5 @@ fn mutex_witness(history: &History, operations: &[u32], number: u32) -> Witness 
         None if operation.f == Function::Release => String::from("which cannot have held it"),
         None => String::from("although it cannot have been free"),
     };
-    let shown = holder.into_iter().chain([number]);
-    Witness {
-        key: history.key(operation.key).to_owned(),
-        sentence: format!("{what}, {why}"),
-        operations: shown.map(|number| history.both_ends(number as usize)).collect(),
-    }
+    format!("{what}, {why}")
 }
