@@ -23,6 +23,11 @@ pub(super) struct Inferred {
     pub(super) from: u32,
     pub(super) edge: Edge,
     pub(super) key: u32,
+    /// The earlier writer. The order follows from a path from it to `reached`: the later writer, or a reader of its version.
+    pub(super) earlier: u32,
+    pub(super) reached: u32,
+    /// That path has only edges of earlier rounds.
+    pub(super) round: u8,
 }
 
 /// That `earlier` writes an object before `later`.
@@ -31,6 +36,8 @@ struct WriteOrder {
     object: u32,
     earlier: u32,
     later: u32,
+    /// See [`Inferred::earlier`].
+    reached: u32,
 }
 
 impl WriteOrder {
@@ -49,6 +56,7 @@ pub(super) struct Inference<'a> {
     conflicts: &'a Conflicts,
     /// The pairs of writes that have an order. If the opposite one follows too, the first has closed a cycle already.
     settled: HashSet<[u32; 3]>,
+    round: u8,
     pub(super) edges: Vec<Inferred>,
 }
 
@@ -57,6 +65,7 @@ impl<'a> Inference<'a> {
         Inference {
             conflicts,
             settled: HashSet::new(),
+            round: 0,
             edges: Vec::new(),
         }
     }
@@ -111,6 +120,7 @@ impl<'a> Inference<'a> {
                             object,
                             earlier,
                             later,
+                            reached: other,
                         },
                         &mut room[write][usize::from(is_by_read)],
                     );
@@ -129,6 +139,7 @@ impl<'a> Inference<'a> {
         }
         // These come last, since the same contradiction is easier to follow as a stale read than as writes in the wrong order.
         by_reads.into_iter().for_each(|order| self.add(order, true));
+        self.round += 1;
         self.edges.len() > known
     }
 
@@ -140,7 +151,14 @@ impl<'a> Inference<'a> {
         let key = conflicts.keys[order.object as usize];
         let mut add = |from, kind| {
             let edge = Edge::new(order.later, kind);
-            self.edges.push(Inferred { from, edge, key });
+            self.edges.push(Inferred {
+                from,
+                edge,
+                key,
+                earlier: order.earlier,
+                reached: order.reached,
+                round: self.round,
+            });
         };
         if needs_ww {
             add(order.earlier, Kind::InferredWw);

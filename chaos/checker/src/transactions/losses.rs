@@ -128,7 +128,7 @@ impl History {
         let clause = draft.missed(read, append);
         draft.depend(EdgeKind::Rw, read, append, clause);
         let conclusion = format!("that was the final read, so the append of {writer} is lost");
-        draft.conclude(conclusion).finish(None, 1)
+        draft.conclude(conclusion).with_sources().finish(None, 1)
     }
 
     /// Removes all that the loss of these transactions explains, so that a check finds only other anomalies. It never adds one.

@@ -208,22 +208,30 @@ impl<'a> Models<'a> {
         let renumbered = |one: &Inferred| Inferred {
             from: graph.member(one.from),
             edge: Edge::new(graph.member(one.edge.to()), one.edge.kind),
-            key: one.key,
+            earlier: graph.member(one.earlier),
+            reached: graph.member(one.reached),
+            ..*one
         };
-        let inferred: Vec<Inferred> = inferred.iter().map(renumbered).collect();
+        let in_history: Vec<Inferred> = inferred.iter().map(renumbered).collect();
         let explain = |hops: &[Hop]| {
             let hops = hops.iter().map(|hop| Hop {
                 from: graph.member(hop.from),
                 kind: hop.kind,
             });
-            let draft = proof::of_cycle(self.versions, model, hops.collect(), &inferred);
-            draft.finish(Some(model), components.count.into())
+            proof::of_cycle(self.versions, model, hops.collect(), &in_history)
         };
         // A cycle on one key mostly repeats a lost update or an internal inconsistency, which has a proof of its own.
         let is_telling = |hops: &[Hop]| {
-            self.anomalies.found.is_empty() || hops.len() > 2 || explain(hops).keys().len() > 1
+            self.anomalies.found.is_empty()
+                || hops.len() > 2
+                || explain(hops).finish(None, 1).keys().len() > 1
         };
-        Some(explain(&cycle::shortest(view, &components, is_telling)))
+        let mut hops = cycle::shortest(view, &components, is_telling);
+        proof::normalize(&mut hops, model, |node| {
+            (self.versions.history.transaction(graph.member(node)).start, node)
+        });
+        let draft = explain(&hops).with_premises(self.versions, view, &hops, inferred);
+        Some(draft.finish(Some(model), components.count.into()))
     }
 }
 

@@ -53,7 +53,7 @@ fn reads_that_read_committed_forbids() {
         (
             &["[:append :x 1]", "[:r :x [1 9]]"][..],
             "garbage read",
-            "T1 read key :x as [1 9], but no transaction appended 9 to that key",
+            "T1 read key :x as [1 9], but no transaction appended 9 to that key; T2 appended values that were read",
         ),
         (
             &["[:append :x 1]", "[:r :x [1 1]]"],
@@ -63,7 +63,7 @@ fn reads_that_read_committed_forbids() {
         (
             &["fail [:append :x 1]", "[:append :x 2]", "[:r :x [1 2]]"],
             "aborted read (G1a)",
-            "T1 appended 1 to key :x, and T2 read it in [1 2]; but T1 failed, so nothing of it may be seen",
+            "T1 appended 1 to key :x, and T2 read it in [1 2]; but T1 failed, so nothing of it may be seen; T3 appended values that were read",
         ),
         (
             &["[:append :x 1] [:append :x 2] | [:r :x [1]]"],
@@ -84,7 +84,7 @@ fn reads_that_read_committed_forbids() {
             &["[:append :x 1] | [:append :x 2]", "[:r :x [1]]", "[:r :x [2]]"],
             "incompatible order",
             "T1 read key :x as [1], and T2 read key :x as [2]; element 1 of the list is 1 in one and 2 in the other, although a \
-             list only grows",
+             list only grows; T3 and T4 appended values that were read",
         ),
         (
             &[
@@ -93,7 +93,7 @@ fn reads_that_read_committed_forbids() {
             ],
             "write cycle (G0)",
             "T1 appended 1 to key :x, and T2 appended 2 after it; T2 appended 2 to key :y, and T1 appended 1 after it; so each must \
-             come before the other",
+             come before the other, given that T3 read key :x as [1 2], and T3 read key :y as [2 1]",
         ),
         (
             &["[:append :x 1] [:r :y [2]] | [:append :y 2] [:r :x [1]]"],
@@ -137,7 +137,8 @@ fn anomalies_that_snapshot_isolation_forbids() {
             &["[:r :x []] [:append :y 1] [:append :z 1] | [:r :y []] [:append :x 2] [:append :z 2]"],
             "read skew (G-single-item)",
             "T1 appended 1 to key :z, and T2 appended 2 after it (the other order of the writes would close a cycle too); T2 read \
-             key :y as [], without the 1 that T1 appended; so each must come before the other",
+             key :y as [], without the 1 that T1 appended; so each must come before the other, given that T1 read key :x as [], and T2 \
+             appended 2 to key :x",
         ),
     ] {
         assert_anomaly(
@@ -163,14 +164,28 @@ fn anomalies_that_only_stronger_models_forbid() {
         "writes out of order (G0-realtime)",
         (StrongReadCommitted, Some(StrongSessionSerializable)),
         "T1 was acknowledged at event 2, before T2 began at event 3; T2 appended 2 to key :x, and T1 appended 1 after it (reads \
-         returned the first, and never the second); so each must come before the other",
+         returned the first, and never the second); so each must come before the other, given that T3 read key :x as [2]",
     );
     assert_anomaly(
         &["[:w :x 1]", "[:w :x 2]", "[:r :x 1]"],
         "stale read (G-single-item-realtime)",
         (StrongSnapshotIsolation, Some(StrongSessionSerializable)),
         "T1 was acknowledged at event 4, before T2 began at event 5; T2 read key :x as 1, which T1 overwrote with 2 (the other \
-         order of the writes would close a cycle too); so each must come before the other",
+         order of the writes would close a cycle too); so each must come before the other, given that T3 wrote 1 to key :x",
+    );
+}
+
+#[test]
+fn a_proof_says_if_it_has_no_room_for_the_writers_of_a_long_list() {
+    let mut history = Vec::from_iter((1..=20).map(|element| format!("[:append :x {element}]")));
+    history.push(format!("[:r :x {:?}]", Vec::from_iter(1..20)));
+    let history = rounds(&Vec::from_iter(history.iter().map(String::as_str)));
+    let proof = &judge(&history, StrictSerializable).proofs[0];
+    assert_eq!(proof.transactions.len(), 2);
+    assert!(
+        proof.conclusion.ends_with("are not listed"),
+        "{}",
+        proof.conclusion
     );
 }
 

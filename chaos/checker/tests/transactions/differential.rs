@@ -36,6 +36,7 @@ fn compare(has_registers: bool) {
             .copied()
             .filter(|one| oracle::satisfies(&sample, *one))
             .collect();
+        let mut sentences = BTreeSet::new();
         for model in Isolation::ALL.iter().copied() {
             let judgement = judge(&history, model);
             let context = format!("{model}: {}\n{text}", judgement.check.detail);
@@ -61,6 +62,9 @@ fn compare(has_registers: bool) {
             for proof in &judgement.proofs {
                 assert!(!holding.contains(&proof.broken.unwrap()), "{context}");
                 verify(&sample, proof).unwrap_or_else(|flaw| panic!("{flaw} in {proof:#?} for {context}"));
+                if sentences.insert(proof.sentence()) {
+                    assert_holds_alone(&sample, proof);
+                }
                 names.insert(proof.name());
             }
         }
@@ -73,6 +77,44 @@ fn compare(has_registers: bool) {
     );
 }
 
+/// Checks the involved steps of a proof alone. They must break its model, and not by a value whose write was left out.
+fn assert_holds_alone(sample: &Sample, proof: &Proof) {
+    let mut transactions = sample.transactions.clone();
+    transactions.retain_mut(|one| {
+        let Some(shown) = proof
+            .transactions
+            .iter()
+            .find(|shown| shown.line == one.end as u64 + 1)
+        else {
+            return false;
+        };
+        let mut steps = shown.steps.iter();
+        one.steps.retain(|_| steps.next().unwrap().is_involved);
+        true
+    });
+    let alone = Sample {
+        transactions,
+        ..*sample
+    };
+    let again = judge(&loaded(alone.edn()), proof.broken.unwrap());
+    let context = format!(
+        "{}\n{}{}\nof\n{}",
+        proof.sentence(),
+        alone.edn(),
+        again.check.detail,
+        sample.edn()
+    );
+    assert_eq!(again.check.status, CheckStatus::Violation, "{context}");
+    let found = Vec::from_iter(again.proofs.iter().map(|one| one.phenomenon));
+    if proof.phenomenon.is_cycle() {
+        // A lost update is a cycle with a name of its own.
+        let is_cycle = |one: &Phenomenon| one.is_cycle() || *one == Phenomenon::LostUpdate;
+        assert!(found.iter().any(is_cycle), "{context}");
+    } else {
+        assert!(found.contains(&proof.phenomenon), "{context}");
+    }
+}
+
 /// Checks that every edge is true, and that those of a cycle are one which the model forbids.
 fn verify(sample: &Sample, proof: &Proof) -> Result<(), String> {
     if let Some(edge) = proof.edges.iter().find(|edge| !is_true(sample, proof, edge)) {
@@ -81,10 +123,13 @@ fn verify(sample: &Sample, proof: &Proof) -> Result<(), String> {
     if !proof.phenomenon.is_cycle() {
         return Ok(());
     }
-    let (model, count) = (proof.broken.unwrap(), proof.transactions.len());
+    let (model, count) = (proof.broken.unwrap(), proof.edges.len());
     let lines: BTreeSet<u64> = proof.transactions.iter().map(|one| one.line).collect();
     let ends = proof.edges.iter().map(|edge| (edge.from, edge.to));
-    if count < 2 || lines.len() < count || !ends.eq((0..count).map(|at| (at, (at + 1) % count))) {
+    if count < 2
+        || lines.len() < proof.transactions.len()
+        || !ends.eq((0..count).map(|at| (at, (at + 1) % count)))
+    {
         return Err("no simple cycle".into());
     }
     let kinds: Vec<EdgeKind> = proof.edges.iter().map(|edge| edge.kind).collect();

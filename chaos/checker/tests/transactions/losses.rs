@@ -105,7 +105,7 @@ fn the_final_reads_show_what_is_lost_in_events_and_in_their_file() {
     assert_eq!(
         history.proof_of_loss(lost).sentence(),
         "T1 was acknowledged at 0.000000003 s, before T2 began at 0.000000012 s; T2 read key x as [1], without the 2 that T1 appended; \
-         that was the final read, so the append of T1 is lost"
+         that was the final read, so the append of T1 is lost; T3 appended values that were read"
     );
 }
 

@@ -101,7 +101,8 @@ impl Sample {
 
     /// The history as Jepsen writes it, with one event in each line.
     pub(super) fn edn(&self) -> String {
-        let mut lines = vec![String::new(); 2 * self.transactions.len()];
+        let events = self.transactions.iter().map(|one| one.end + 1).max();
+        let mut lines = vec![String::new(); events.unwrap_or(0)];
         for one in &self.transactions {
             for (line, kind) in [(one.start, EventKind::Invoke), (one.end, one.outcome)] {
                 let step = |(key, step): &(usize, Step)| match (step, self.has_registers) {

@@ -24,7 +24,9 @@ pub(in crate::transactions) fn of_case<'a>(
         Phenomenon::LostUpdate => draft.lost_update(read, case.culprit),
         _ => draft.wrong_element(phenomenon, read, case.culprit),
     };
-    draft.conclude(conclusion.expect("the steps that show an anomaly are in the history"))
+    draft
+        .conclude(conclusion.expect("the steps that show an anomaly are in the history"))
+        .with_sources()
 }
 
 /// The steps of a transaction on the key of one of them, with their places.

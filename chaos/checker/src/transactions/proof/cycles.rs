@@ -20,10 +20,7 @@ pub(in crate::transactions) fn of_cycle<'a>(
     inferred: &[Inferred],
 ) -> Draft<'a> {
     let history = versions.history;
-    let start = |hop: &Hop| (history.transaction(hop.from).start, hop.from);
-    let earliest = (0..hops.len()).min_by_key(|at| start(&hops[*at]));
-    hops.rotate_left(earliest.unwrap_or(0));
-    simplify(&mut hops, model);
+    normalize(&mut hops, model, |from| (history.transaction(from).start, from));
     let mut draft = Draft::new(history, phenomenon(&hops, model));
     for hop in &hops {
         draft.name(hop.from);
@@ -55,6 +52,17 @@ pub(in crate::transactions) fn of_cycle<'a>(
         2 => "so each must come before the other".to_owned(),
         _ => "so T1 must come before itself".to_owned(),
     })
+}
+
+/// Gives a cycle the form in which its proof tells it, from the transaction with the earliest `start` on.
+pub(in crate::transactions) fn normalize<T: Ord>(
+    hops: &mut [Hop],
+    model: Isolation,
+    start: impl Fn(u32) -> T,
+) {
+    let earliest = (0..hops.len()).min_by_key(|at| start(hops[*at].from));
+    hops.rotate_left(earliest.unwrap_or(0));
+    simplify(hops, model);
 }
 
 fn is_rw(hop: &Hop) -> bool {
@@ -89,7 +97,7 @@ fn phenomenon(hops: &[Hop], model: Isolation) -> Phenomenon {
 }
 
 /// The steps that make a dependency. An inferred one has a `key`.
-fn dependency(
+pub(super) fn dependency(
     versions: &Versions<'_>,
     kind: Kind,
     from: u32,

@@ -2,6 +2,7 @@
 
 mod cases;
 mod cycles;
+mod premises;
 
 use hashbrown::HashMap;
 use record::Nanos;
@@ -10,7 +11,7 @@ use record::transaction::{
 };
 
 pub(super) use cases::of_case;
-pub(super) use cycles::of_cycle;
+pub(super) use cycles::{normalize, of_cycle};
 
 use crate::history::transactions::{Action, History, NEVER, NONE, Step, Symbol};
 use crate::witness::{display_value, seconds};
