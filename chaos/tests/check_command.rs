@@ -130,7 +130,7 @@ fn keys_may_have_an_initial_value() {
         "a value that was never written",
     );
     let counter = edn(&[("read", "nil", "-5"), ("add", "2", "2"), ("read", "nil", "-3")]);
-    expect(&counter, &[], 1, "on this counter");
+    expect(&counter, &[], 1, "the adds allow only 0");
     expect(&counter, &["--initial", "-5"], 0, "pass");
     expect(
         &counter,
@@ -291,7 +291,7 @@ fn a_mutex_violation_names_the_holder_and_a_set_is_not_taken_for_a_counter() {
         &edn(&[("add", "1", "1"), ("read", "nil", "nil")]),
         &[],
         1,
-        "on this set",
+        "without 1, whose add had been acknowledged",
     );
 }
 

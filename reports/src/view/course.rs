@@ -275,7 +275,8 @@ fn operations(proof: &record::Witness, telling: &Operation) -> Vec<Step> {
 /// The ends of the transactions of a proof. The last acknowledgement shows the anomaly.
 fn transactions(proof: &Proof) -> Vec<Step> {
     let shown = || proof.transactions.iter().zip(1..).take(TRANSACTIONS_MAX);
-    let acknowledged = shown().filter(|(one, _)| one.outcome == EventKind::Ok);
+    let acknowledged =
+        shown().filter(|(one, number)| one.outcome == EventKind::Ok && !proof.is_only_source(number - 1));
     let last = acknowledged
         .max_by_key(|(one, _)| one.end)
         .map(|(_, number)| number);

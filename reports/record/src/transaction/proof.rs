@@ -11,7 +11,7 @@ const SHOWN_MAX: usize = 12;
 /// The maximum number of elements of a list in a message.
 const ELEMENTS_MAX: usize = 6;
 
-/// The proof of one anomaly. It holds without the rest of the history, but for the order of versions that its clauses state.
+/// The proof of one anomaly. Its involved steps hold without the rest of the history, unless its conclusion says that more are needed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
     /// The version of the format.
@@ -131,6 +131,19 @@ impl EdgeKind {
 }
 
 impl Proof {
+    /// Whether the transaction with this index is listed only as the writer of a value that was read. It may end long after the anomaly.
+    #[doc(hidden)]
+    pub fn is_only_source(&self, index: usize) -> bool {
+        let transaction = &self.transactions[index];
+        let mut involved = transaction.steps.iter().filter(|step| step.is_involved);
+        transaction.outcome != EventKind::Fail
+            && involved.all(|step| matches!(step.action, Action::Append | Action::Write))
+            && self
+                .edges
+                .iter()
+                .all(|edge| edge.from != index && edge.to != index)
+    }
+
     /// Elle's name of the anomaly, such as `G-single-item-realtime`.
     pub fn name(&self) -> String {
         let order = self.broken.filter(|_| self.phenomenon.is_cycle());

@@ -6,6 +6,12 @@ use super::{EdgeKind, Isolation, Level, Order, Phenomenon, Proof};
 type Wording = (Option<&'static str>, &'static str);
 
 impl Proof {
+    /// Whether the edges concern several keys. The premises of a proof may add others.
+    fn spans_keys(&self) -> bool {
+        let mut keys = self.edges.iter().filter_map(|edge| edge.key.as_ref());
+        keys.next().is_some_and(|first| keys.any(|key| key != first))
+    }
+
     /// The usual name of the anomaly with Elle's, such as `write skew (G2-item)`.
     pub fn title(&self) -> String {
         match self.wording().0 {
@@ -96,7 +102,7 @@ impl Proof {
                 "A transaction missed the write of another one, although that write had taken effect before the transaction began. It \
                  read old data, as from a replica that lags behind.",
             ),
-            Phenomenon::SingleAntiDependency if self.keys().len() > 1 => (
+            Phenomenon::SingleAntiDependency if self.spans_keys() => (
                 "read skew",
                 "A transaction found one key as it was before another transaction, and a second key as it was after it. That state \
                  never existed. A report that reads two accounts during a transfer would show a wrong total.",

@@ -100,10 +100,10 @@ pub(super) fn judge(
         unexplained = certain;
     }
     excuses.restore_readers(&mut unexplained);
-    let ends = unexplained
-        .proofs
-        .iter()
-        .map(|proof| proof.transactions.iter().filter_map(|one| one.end).max());
+    let ends = unexplained.proofs.iter().map(|proof| {
+        let telling = (0..proof.transactions.len()).filter(|index| !proof.is_only_source(*index));
+        telling.filter_map(|index| proof.transactions[index].end).max()
+    });
     let shown_at = ends.flatten().min().unwrap_or(Nanos::MAX);
     found(
         unexplained,
