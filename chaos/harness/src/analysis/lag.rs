@@ -92,22 +92,44 @@ impl<'a> Applied<'a> {
     }
 }
 
-/// When a node had first applied more than any had committed at `from`. `None` if it never had. `samples` are in order of time.
+/// When a node had first applied more than any had committed at `from`, and had no backlog. `None` if it never had. `samples` are in order
+/// of time.
 pub(crate) fn caught_up(samples: &[NodeSample], node: &str, from: Nanos) -> Option<Nanos> {
     let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time <= from));
     match before.iter().map(|sample| sample.commit).max() {
         // The store has no index.
         None | Some(0) => Some(from),
         Some(committed) => {
-            let is_ahead = |sample: &&NodeSample| sample.node == node && sample.applied > committed;
-            later.iter().find(is_ahead).map(|sample| sample.time)
+            let mut ahead = (before.len()..)
+                .zip(later)
+                .filter(|(_, sample)| sample.node == node && sample.applied > committed);
+            ahead
+                .find(|(at, _)| !has_backlog(samples, *at))
+                .map(|(_, sample)| sample.time)
         }
     }
 }
 
+/// Whether the node of this sample is still being sent committed entries: it has no others, and a longer log is seen before its next
+/// sample or since its last. A node that does not know how much it has lost must not vote yet.
+fn has_backlog(samples: &[NodeSample], at: usize) -> bool {
+    let own = &samples[at];
+    let Some(log) = own.log.as_ref().filter(|log| log.last <= own.commit) else {
+        return false;
+    };
+    let is_other = |sample: &&NodeSample| sample.node != own.node;
+    let earlier = samples[..at].iter().rev().take_while(is_other);
+    let around = earlier.chain(samples[at + 1..].iter().take_while(is_other));
+    // A deposed leader may have entries that nobody will get.
+    around
+        .filter(|other| other.term >= own.term)
+        .filter_map(|other| other.log.as_ref())
+        .any(|other| other.last > log.last)
+}
+
 #[cfg(test)]
 mod tests {
-    use record::Role;
+    use record::{NodeLog, Role};
 
     use super::*;
 
@@ -144,5 +166,30 @@ mod tests {
             first_lag(|time| (time >= 61).then_some(time), 50),
             Some((60, None))
         );
+    }
+
+    #[test]
+    fn a_restored_node_has_not_caught_up_while_it_is_sent_committed_entries() {
+        let sample = |node, time, [commit, last]: [u64; 2]| NodeSample {
+            commit,
+            applied: commit,
+            log: Some(NodeLog {
+                voted_for: None,
+                start: (0, 0),
+                runs: vec![(1, 1)],
+                last,
+                durable: last,
+            }),
+            ..NodeSample::bare(node, time, Role::Follower)
+        };
+        let caught_up_with = |restored, other| {
+            let rounds = (0..).zip([([10, 10], [50, 52]), ([55, 55], [60, 62]), (restored, other)]);
+            let samples =
+                rounds.flat_map(|(time, (n1, n2))| [sample("n1", time, n1), sample("n2", time, n2)]);
+            caught_up(&Vec::from_iter(samples), "n1", 0)
+        };
+        assert_eq!(caught_up_with([65, 65], [70, 72]), None);
+        assert_eq!(caught_up_with([65, 66], [70, 72]), Some(2), "under load");
+        assert_eq!(caught_up_with([72, 72], [72, 72]), Some(2), "idle");
     }
 }
