@@ -30,7 +30,6 @@ type reply struct {
 	Kvs       []struct{ Value []byte }
 	Succeeded bool
 	Leader    string
-	RaftTerm  uint64 `json:",string"`
 }
 
 func connect(node Node) (*client, error) {
@@ -67,12 +66,13 @@ func (c *client) Delete(key string) error {
 	return err
 }
 
+// Status has no term: raftTerm is that of the last applied entry, so a new leader shows that of the old one.
 func (c *client) Status() (Status, error) {
 	got, err := c.post("maintenance/status", object{})
 	if got.Leader == got.Header.Member {
-		return Status{Role: "leader", Term: got.RaftTerm}, err
+		return Status{Role: "leader"}, err
 	}
-	return Status{Role: "follower", Term: got.RaftTerm}, err
+	return Status{Role: "follower"}, err
 }
 
 func (c *client) putIf(condition object, key, value string) (bool, error) {

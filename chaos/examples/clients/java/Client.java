@@ -50,7 +50,8 @@ public final class Client implements Whitewater.Client {
     public Map<String, ?> status() throws Exception {
         var reply = post("maintenance/status", "{}");
         boolean leads = field(reply, "leader").equals(field(reply, "member_id"));
-        return Map.of("role", leads ? "leader" : "follower", "term", Long.valueOf(field(reply, "raftTerm")));
+        // No term: raftTerm is that of the last applied entry, so a new leader shows that of the old one.
+        return Map.of("role", leads ? "leader" : "follower");
     }
 
     private boolean putIf(String condition, String... texts) throws Exception {

@@ -1,5 +1,7 @@
 //! Keeps a verdict from blaming a store for its client program, or for a mistake in its `status`.
 
+use std::collections::BTreeMap;
+
 use checker::Invariants;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome, Role, Value};
@@ -135,6 +137,11 @@ fn doubt_of_status(record: &RunRecord) -> Option<&'static str> {
     if broken.any(|broken| broken.check == CheckName::OneLeaderPerTerm.as_str()) {
         return Some("that was before any fault, so `status` probably calls a follower `leader`");
     }
+    if terms_lag(&record.samples) {
+        return Some(
+            "the second one went on to lead a later term, so `term` in `status` probably lags behind the role",
+        );
+    }
     let mut terms = record
         .samples
         .iter()
@@ -143,6 +150,36 @@ fn doubt_of_status(record: &RunRecord) -> Option<&'static str> {
     let first = terms.next();
     let never_changes = terms.all(|term| Some(term) == first);
     never_changes.then_some("the term never changed, so `term` in `status` probably does not count elections")
+}
+
+/// Whether each second leader of a term had followed in it, and then led a later one without a pause. That is what a new leader shows if
+/// `status` has the term of the last applied entry, like `raftTerm` of etcd.
+fn terms_lag(samples: &[NodeSample]) -> bool {
+    let (mut leaders, mut states) = (BTreeMap::new(), BTreeMap::<&str, Vec<(Role, u64)>>::new());
+    for sample in samples.iter().filter(|sample| sample.is_answer()) {
+        states
+            .entry(&sample.node)
+            .or_default()
+            .push((sample.role, sample.term));
+        if sample.role == Role::Leader {
+            leaders.entry(sample.term).or_insert(sample.node.as_str());
+        }
+    }
+    let has_conflict = samples
+        .iter()
+        .any(|sample| sample.role == Role::Leader && leaders[&sample.term] != sample.node);
+    has_conflict
+        && states.into_iter().all(|(node, mut states)| {
+            states.dedup();
+            let is_second = |(role, term): (Role, u64)| role == Role::Leader && leaders[&term] != node;
+            let explained = states.windows(3).filter(|three| {
+                let term = three[1].1;
+                is_second(three[1])
+                    && three[0] == (Role::Follower, term)
+                    && matches!(three[2], (Role::Leader, later) if later > term)
+            });
+            explained.count() == states.iter().filter(|state| is_second(**state)).count()
+        })
 }
 
 #[cfg(test)]
@@ -159,5 +196,24 @@ mod tests {
             doubt_lone_stop(&mut checks);
             assert_eq!(checks.map(|check| check.status), [other; 2]);
         }
+    }
+
+    #[test]
+    fn a_second_leader_is_doubted_only_if_its_term_catches_up() {
+        use Role::{Follower, Leader};
+        let lag = |second: &[(Role, u64)]| {
+            let sample = |node, (role, term)| NodeSample {
+                term,
+                ..NodeSample::bare(node, 0, role)
+            };
+            let second = second.iter().map(|state| sample("n2", *state));
+            terms_lag(&Vec::from_iter(
+                [sample("n1", (Leader, 2))].into_iter().chain(second),
+            ))
+        };
+        assert!(lag(&[(Follower, 2), (Leader, 2), (Leader, 2), (Leader, 3)]));
+        assert!(!lag(&[(Follower, 2), (Leader, 2)]));
+        assert!(!lag(&[(Follower, 2), (Leader, 2), (Follower, 3), (Leader, 4)]));
+        assert!(!lag(&[(Follower, 1), (Leader, 2), (Leader, 3)]));
     }
 }
