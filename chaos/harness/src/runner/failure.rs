@@ -64,8 +64,8 @@ pub(crate) enum Failure {
     Aborted,
     #[error("interrupted before the load started")]
     Interrupted,
-    #[error("{0}\nalso: {1}")]
-    WithOthers(Box<Failure>, String),
+    #[error("{}\nalso: {others}", reports::with_causes(first.as_ref()))]
+    WithOthers { first: Box<Failure>, others: String },
 }
 
 impl Failure {
@@ -74,15 +74,30 @@ impl Failure {
         if others.is_empty() {
             self
         } else {
-            Failure::WithOthers(Box::new(self), others.join("\nalso: "))
+            Failure::WithOthers {
+                first: Box::new(self),
+                others: others.join("\nalso: "),
+            }
         }
     }
 
     pub(super) fn is_interrupt(&self) -> bool {
         match self {
             Failure::Interrupted => true,
-            Failure::WithOthers(failure, _) => failure.is_interrupt(),
+            Failure::WithOthers { first, .. } => first.is_interrupt(),
             _ => false,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn further_errors_do_not_hide_the_cause_of_the_first() {
+        let failure = Failure::Load(loadgen::LoadError::Output(std::io::Error::other("no space")));
+        let text = failure.with_others(vec!["another".to_owned()]).to_string();
+        assert!(text.ends_with("no space\nalso: another"), "{text}");
     }
 }
