@@ -55,7 +55,12 @@ fn every_command_and_flag_copes() {
             "agent",
             &coordinate,
         ],
-        outputs: &["export --output", "compare --record", "compare --summary"],
+        outputs: &[
+            "export --out",
+            "compare --record",
+            "compare --summary",
+            "compare --page",
+        ],
         optional_directories: &[],
     }
     .check();

@@ -3,7 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use reports::record::{Load, LoadVerdict, RunFolder, ThresholdResult, ThresholdUnit, ThresholdVerdict};
+use reports::record::{
+    Load, LoadVerdict, LoopKind, OperationLoad, OutcomeKind, OutcomeLoad, Percentiles, RunFolder,
+    ThresholdResult, ThresholdUnit, ThresholdVerdict,
+};
 use tempfile::TempDir;
 
 use crate::common::*;
@@ -50,6 +53,11 @@ fn more_errors_are_a_regression() {
         .map(|(name, failed)| side(root.path(), name, |_, load| fail(load, failed)));
     ends(
         &[&format!("{below}/run0"), &format!("{above}/run0")],
+        0,
+        &["UNDECIDED"],
+    );
+    ends(
+        &[&format!("{sound}/run0"), &format!("{below}/run0")],
         0,
         &["UNDECIDED"],
     );
@@ -101,6 +109,90 @@ fn corrupt_values_and_failed_thresholds_of_new_runs_fail() {
         &["`response:p99<5ms` does not hold in 2 of 6 runs"],
     );
     ends(&[&late, &sound], 0, &["UNCHANGED"]);
+    ends(
+        &[&sound, &late, "--page", "-"],
+        99,
+        &["<title>Failed: ", "The threshold `response:p99&lt;5ms`"],
+    );
+
+    let linked = root.path().join("linked");
+    fs::create_dir(&linked).unwrap();
+    for (name, run) in [("a", "run0"), ("b", "run5"), ("c", "run5")] {
+        std::os::unix::fs::symlink(Path::new(&late).join(run), linked.join(name)).unwrap();
+    }
+    ends(&[&sound, linked.to_str().unwrap()], 99, &["in 1 of 2 runs"]);
+}
+
+#[test]
+fn a_build_whose_reads_miss_values_fails() {
+    let root = TempDir::new().unwrap();
+    let reading = |name, missed: u64, kind| {
+        side(root.path(), name, |number, load| {
+            let mut reads = OperationLoad::default();
+            (load.kind, reads.counts.ok) = (kind, 1000);
+            let outcome = OutcomeLoad {
+                count: missed + number as u64,
+                latency: Percentiles::default(),
+            };
+            reads.outcomes.insert(OutcomeKind::NotFound, outcome);
+            load.operations.insert(reports::record::Operation::Get, reads);
+        })
+    };
+    let sound = reading("sound", 100, LoopKind::Poisson);
+    ends(
+        &[&sound, &reading("losing", 200, LoopKind::Poisson)],
+        1,
+        &["MISSING VALUES: at least 20"],
+    );
+    ends(
+        &[&sound, &reading("alike", 120, LoopKind::Poisson)],
+        0,
+        &["UNCHANGED"],
+    );
+    ends(
+        &[
+            &reading("filled", 100, LoopKind::Closed),
+            &reading("filling", 200, LoopKind::Closed),
+        ],
+        0,
+        &["UNCHANGED"],
+    );
+}
+
+#[test]
+fn three_runs_that_are_all_clearly_worse_do_not_pass() {
+    let root = TempDir::new().unwrap();
+    let three = |name, failed, [p50, p99, mean]: [u64; 3]| {
+        let runs = side(root.path(), name, |_, load| {
+            fail(load, failed);
+            let response = load.total.as_mut().unwrap().response.as_mut().unwrap();
+            (response.p50, response.p99, response.mean) = (Some(p50), Some(p99), Some(mean as f64));
+        });
+        format!("{runs}/run0,{runs}/run1,{runs}/run2")
+    };
+    let base = three("base", 10, [100, 500, 120]);
+    for (new, code, words) in [
+        (three("noise", 16, [130, 1000, 240]), 0, "UNDECIDED"),
+        (three("errors", 40, [100, 500, 120]), 98, "error rate is at least"),
+        (
+            three("median", 10, [200, 500, 220]),
+            98,
+            "response p50 is at least",
+        ),
+        (
+            three("tail", 10, [100, 2000, 150]),
+            98,
+            "response p99 is at least",
+        ),
+        (
+            three("stalls", 10, [100, 500, 900]),
+            98,
+            "mean latency is at least",
+        ),
+    ] {
+        ends(&["--base", &base, "--new", &new], code, &[words]);
+        ends(&["--base", &new, "--new", &base], 0, &["UNDECIDED"]);
+    }
 }
 
 #[test]

@@ -69,10 +69,9 @@ async fn a_file_gives_options_and_thresholds_and_the_command_line_takes_preceden
         !command.contains("--rate") && configuration["operations"] == 30,
         "{command}"
     );
-    let trial = CONFIG.replace("target: null://\n", "");
     ends(
         &folder,
-        &trial,
+        CONFIG,
         "compare --target null:// --target null:// --trials 1 -- --config file",
         99,
     )

@@ -51,8 +51,9 @@ pub use {formats::hunt_summary, html::render_hunt};
 /// For the other packages of Whitewater; it may change with any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cli::compare::page_of_comparison;
+    pub use crate::cli::findings::{Finding, FindingKind, findings_between, findings_in};
     pub use crate::cli::results::{ResultArgs, Results, append_markdown, open_output};
-    pub use crate::compare::trial::FAILED_SHARE_MAX;
     pub use crate::formats::comparison::comparison_markdown;
     pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
     pub use crate::hunt::verdict::judge as judge_hunt;

@@ -32,7 +32,7 @@ fn every_command_and_flag_copes() {
         slow_examples: &[],
         outputs: &[
             "render --out",
-            "export --output",
+            "export --out",
             "compare --out",
             "trace --out",
             "merge --junit",

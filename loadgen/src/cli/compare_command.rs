@@ -2,17 +2,20 @@
 //!
 //! Runs with different conditions are compared only with `--force`, and the result then lists the differences.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use edges::output::Destination;
 use reports::cli::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 use reports::compare::{
     Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal, text,
 };
-use reports::internal::{append_markdown, comparison_markdown, open_output};
+use reports::internal::{
+    Finding, append_markdown, comparison_markdown, findings_between, open_output, page_of_comparison,
+};
 use serde_json::json;
 
-use super::compare_gates::{Gates, suspicions};
+use super::compare_gates::{Gates, code_of};
 use super::compared_checks::ComparedChecks;
 use super::ratio_file::{RatioArgs, RatioTask};
 use super::tally::Tally;
@@ -20,18 +23,12 @@ use super::{CommandError, INVALID, USAGE, live_compare};
 use crate::compare::Setup;
 
 /// Options of the default trial: maximum write throughput.
-pub(super) const DEFAULT_TRIAL: [&str; 11] = [
-    "--closed",
-    "--clients",
-    "256",
-    "--mix",
-    "put=1",
-    "--value-size",
-    "256",
-    "--warmup",
-    "2s",
-    "--duration",
-    "10s",
+pub(super) const DEFAULT_TRIAL: [(&str, Option<&str>); 5] = [
+    ("closed", None),
+    ("clients", Some("256")),
+    ("mix", Some("put=1")),
+    ("warmup", Some("2s")),
+    ("duration", Some("10s")),
 ];
 
 const REGRESSION: u8 = 1;
@@ -66,7 +63,8 @@ Exit codes:
   0    no regression, or undecided (98 with --fail-on undecided); --record:
        written; --recorded: no gated ratio regressed
   1    a metric regressed, such as the error rate; the new runs have corrupt
-       values, or a violation of `chaos`; --recorded: a gated ratio regressed
+       or missing values, or a violation of `chaos`; --recorded: a gated ratio
+       regressed
   2    wrong usage, runs under different conditions, ratios recorded with
        other targets or options, or a --record that cannot be written or would
        overwrite something else
@@ -84,8 +82,8 @@ pub(super) struct CompareArgs {
     #[command(flatten)]
     sides: ComparisonArgs,
     /// Target to measure; pass it twice, for the base and the new side. Without nodes, as in `raft` or `etcd`, each
-    /// trial starts a fresh local cluster. Options of `loadgen run` follow after `--`; by default, 256 closed-loop
-    /// clients write 256-byte values for ten seconds per trial.
+    /// trial starts a fresh local cluster. Options of `loadgen run` follow after `--`. Unless they choose a loop,
+    /// 256 closed-loop clients write 256-byte values for ten seconds per trial.
     #[arg(long, value_name = "URL", conflicts_with_all = ["base_run", "base"])]
     target: Vec<String>,
     /// Extra argument for every node of the second target; repeatable. Use it to compare two settings of one store:
@@ -98,7 +96,7 @@ pub(super) struct CompareArgs {
     )]
     new_node_arguments: Vec<String>,
     /// Alternating trials per target.
-    #[arg(long, value_parser = trial_count, value_name = "N", default_value_t = TRIALS_DEFAULT, requires = "target")]
+    #[arg(long, visible_alias = "repeat", value_parser = trial_count, value_name = "N", default_value_t = TRIALS_DEFAULT, requires = "target")]
     trials: usize,
     /// Options of `loadgen run` for every trial, after `--`.
     #[arg(last = true, value_name = "OPTIONS OF RUN", requires = "target")]
@@ -120,6 +118,9 @@ pub(super) struct CompareArgs {
     /// The default is the file in $GITHUB_STEP_SUMMARY, if set.
     #[arg(long, value_name = "FILE", alias = "markdown", conflicts_with_all = ["record", "recorded"])]
     summary: Option<PathBuf>,
+    /// Write the result to this file as an HTML page, with the latency distributions.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["record", "recorded"])]
+    page: Option<PathBuf>,
     // Must be last: its help heading applies to all options after it.
     #[command(flatten)]
     ratios: RatioArgs,
@@ -167,8 +168,7 @@ fn trial_count(text: &str) -> Result<usize, String> {
 
 pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     let task = args.ratios.task()?;
-    let summary = args.summary.as_deref().map(open_output).transpose();
-    let summary = summary.map_err(|error| CommandError::usage(error.trim_start_matches("error: ")))?;
+    let (summary, page) = (output(args.summary.as_deref())?, output(args.page.as_deref())?);
     let (sides, gates) = sides(args, task.as_ref())?;
     let differences = differences(args, task.as_ref(), &sides);
     // Two live targets are meant to differ; the result still lists the differences.
@@ -199,27 +199,37 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         None if blocked => USAGE,
         None => with_checks(exit_code(&comparison, args.fail_on), &checked, args.fail_on),
     };
-    let mut failures = gates.failures(&sides, task.is_some());
-    if task.is_none() && !comparison.verdict.is_regression() {
-        failures.extend(suspicions(&comparison, &base_trials, &new_trials, args.noise.0));
-    }
-    let code = match failures.first() {
-        Some(failure) if [0, INVALID].contains(&code) => failure.code,
-        _ => code,
-    };
-    let findings = checked
-        .sentence()
-        .into_iter()
-        .chain(failures.into_iter().map(|failure| failure.sentence));
-    let findings = Vec::from_iter(findings);
+    let mut failures = gates.findings(&sides, task.is_some());
     if task.is_none() && !blocked {
+        failures.extend(findings_between(
+            &sides,
+            &comparison,
+            [&base_trials, &new_trials],
+            args.noise.0,
+        ));
+    }
+    failures.sort_by_key(|failure| failure.kind);
+    let code = failures
+        .first()
+        .filter(|_| [0, INVALID].contains(&code))
+        .map_or(code, code_of);
+    let mut findings = Vec::from_iter(checked.sentence());
+    findings.extend(failures.iter().map(Finding::to_string));
+    if task.is_none() {
         let markdown = |_| comparison_markdown(&comparison, &findings, &differences);
-        if let Err(error) = append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown) {
-            if code == 0 {
-                return Err(CommandError::environment(error));
-            }
-            edges::say!("error: {error}");
-        }
+        written(
+            append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown),
+            code,
+        )?;
+    }
+    if let Some((path, page)) = args.page.as_ref().zip(page) {
+        let comparison = (!blocked).then(|| comparison.clone());
+        let html = page_of_comparison(&sides, differences.clone(), comparison, args.noise.0, &failures);
+        let result = page.write(html.as_bytes());
+        written(
+            result.map_err(|error| format!("cannot write {}: {error}", path.display())),
+            code,
+        )?;
     }
     let code = sides.base.iter().chain(&sides.new).fold(code, |code, run| {
         let load = run.run.load.as_ref();
@@ -252,20 +262,36 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         Some(ratios) => ratios.text + &format_differences(&differences, args.force),
         None => text(&comparison, &differences, args.force),
     };
-    edges::streams::print_wrapped(
-        findings
-            .iter()
-            .map(|finding| format!("{finding}\n"))
-            .collect::<String>()
-            + &result,
-    );
+    findings.push(result);
+    edges::streams::print_wrapped(findings.join("\n"));
     Ok(code)
+}
+
+fn output(path: Option<&Path>) -> Result<Option<Destination>, CommandError> {
+    path.map(open_output)
+        .transpose()
+        .map_err(|error| CommandError::usage(error.trim_start_matches("error: ")))
+}
+
+/// A file that cannot be written fails the command, but does not hide the exit code of a finding.
+fn written(result: Result<(), String>, code: u8) -> Result<(), CommandError> {
+    match result {
+        Err(error) if code == 0 => return Err(CommandError::environment(error)),
+        Err(error) => edges::say!("error: {error}"),
+        Ok(()) => {}
+    }
+    Ok(())
 }
 
 /// The runs to compare, which are recorded ones or those of new trials, and their gates.
 fn sides(args: &CompareArgs, task: Option<&RatioTask<'_>>) -> Result<(Sides, Gates), CommandError> {
     let (sides, gates) = if args.is_live() {
         let live = live_compare::Sides::of(&args.target, &args.new_node_arguments, &args.options)?;
+        if args.json && live.streams() {
+            return Err(CommandError::usage(
+                "--json prints one document: leave out --stream",
+            ));
+        }
         let gates = live.gates();
         let (base, new) = live_folders(args, live, task)?;
         (Sides::read(&base, &new)?, gates)

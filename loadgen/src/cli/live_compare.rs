@@ -15,6 +15,7 @@ use super::CommandError;
 use super::args::{Cli, Command, OutputArgs, RunArgs};
 use super::compare_gates::Gates;
 use super::interrupt::Interrupts;
+use super::option_files::with_default_load;
 use super::probing::block_on;
 use super::recording::configuration;
 use super::run_command::{config, measure};
@@ -45,12 +46,7 @@ impl Sides {
                 "name two targets: --target raft:// --target etcd://",
             ));
         };
-        let default_options = super::compare_command::DEFAULT_TRIAL.map(str::to_owned);
-        let options = if options.is_empty() {
-            &default_options
-        } else {
-            options
-        };
+        let options = &with_default_load(options, &super::compare_command::DEFAULT_TRIAL);
         let seed = drawn_seed();
         let extra = new_node_arguments
             .iter()
@@ -69,6 +65,11 @@ impl Sides {
             strict: *strict,
             fail_on: fail_on.clone(),
         }
+    }
+
+    /// Whether the trials print their intervals.
+    pub(super) fn streams(&self) -> bool {
+        self.new.args.output.stream
     }
 
     /// The configurations for both manifests, as far as they are known before the trials.

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
-use super::sides::{ComparisonArgs, RecordedRun};
+use super::findings::{Finding, FindingKind, findings_between, findings_in};
+use super::sides::{ComparisonArgs, RecordedRun, Sides};
 use super::{CommandError, print, print_path, write_page};
-use crate::compare::{NOISE, Trial, checks, compare};
+use crate::compare::{Comparison, Difference, NOISE, Trial, checks, compare};
 use crate::detail::Detail;
-use crate::html::{ComparedRuns, Note, comparison_page};
+use crate::html::{ComparedRuns, ComparisonHeadline, Note, comparison_page};
 
 /// Schema version of `compare --json`.
 const COMPARISON_VERSION: u32 = 1;
@@ -20,7 +21,7 @@ pub(super) struct CompareArgs {
     #[command(flatten)]
     sides: ComparisonArgs,
     /// Output file; `-` is standard output [default: comparison.html in the folder of the first new run]
-    #[arg(long, value_name = "FILE")]
+    #[arg(short, long, alias = "output", value_name = "FILE")]
     out: Option<PathBuf>,
     /// Print the result as JSON.
     #[arg(long)]
@@ -34,34 +35,24 @@ impl CompareArgs {
             .out
             .unwrap_or_else(|| sides.new[0].folder.file("comparison.html"));
         let differences = sides.differences();
-        let (mut comparison, mut doubts) = (None, Vec::new());
+        let (mut comparison, mut findings) = (None, findings_in(&Vec::from_iter(&sides.new), false));
         if !differences.iter().any(|(_, difference)| difference.blocks) {
             let (base, new) = sides.trials()?;
-            comparison = Some(compare(&base, &new, NOISE));
-            let all = base.iter().chain(&new).flat_map(|trial| &trial.doubts);
-            doubts = all.map(ToString::to_string).collect();
+            let comparison = comparison.insert(compare(&base, &new, NOISE));
+            findings.extend(findings_between(&sides, comparison, [&base, &new], NOISE));
         }
-        let (base, new) = (details(&sides.base), details(&sides.new));
-        let compared = ComparedRuns {
-            base: latencies(&base),
-            new: latencies(&new),
-            differences,
-            checks: checks(
-                sides.base.iter().map(|run| &run.run),
-                sides.new.iter().map(|run| &run.run),
-            ),
-            comparison,
-            doubts,
-            noise: NOISE,
-        };
-        write_page(&out, &page(&compared, sides.base.iter().chain(&sides.new)))?;
-        let headline = compared.headline();
+        findings.sort_by_key(|finding| finding.kind);
+        let details = [details(&sides.base), details(&sides.new)];
+        let compared = compared_runs(&sides, &details, differences, comparison, NOISE);
+        write_page(&out, &page(&sides, &compared, &findings))?;
+        let headline = headline(&compared, &findings);
         if self.json {
             let result = json!({
                 "schema": COMPARISON_VERSION,
                 "headline": headline.word,
                 "reason": headline.reason,
                 "comparison": compared.comparison,
+                "findings": Vec::from_iter(findings.iter().map(Finding::to_string)),
                 "doubts": compared.doubts,
                 "checks": compared.checks,
                 "differences": compared.differences.iter().map(|(run, difference)| json!({
@@ -78,22 +69,87 @@ impl CompareArgs {
     }
 }
 
-/// The comparison page, with the warnings of `runs` kept apart from the other notes.
-fn page<'a>(compared: &ComparedRuns<'_>, runs: impl Iterator<Item = &'a RecordedRun>) -> String {
-    let Some(comparison) = &compared.comparison else {
-        return comparison_page(compared, &[]);
-    };
-    let warnings: Vec<_> = runs
-        .map(|run| (run.label.as_str(), Trial::unlabelled_warnings(&run.run)))
-        .collect();
-    let mut notes: Vec<Note<'_>> = Vec::new();
+/// The page of a comparison, which is `None` for runs that are not comparable. The most severe of the `findings` is first.
+pub fn page_of_comparison(
+    sides: &Sides,
+    differences: Vec<(String, Difference)>,
+    comparison: Option<Comparison>,
+    noise: f64,
+    findings: &[Finding],
+) -> String {
+    let details = [details(&sides.base), details(&sides.new)];
+    page(
+        sides,
+        &compared_runs(sides, &details, differences, comparison, noise),
+        findings,
+    )
+}
+
+fn compared_runs<'a>(
+    sides: &Sides,
+    [base, new]: &'a [Vec<(String, Detail)>; 2],
+    differences: Vec<(String, Difference)>,
+    comparison: Option<Comparison>,
+    noise: f64,
+) -> ComparedRuns<'a> {
+    let compared = sides.all().filter(|_| comparison.is_some());
+    let doubts = compared
+        .flat_map(|run| Trial::of(&run.label, &run.run))
+        .flat_map(|trial| trial.doubts);
+    ComparedRuns {
+        base: latencies(base),
+        new: latencies(new),
+        differences,
+        checks: checks(
+            sides.base.iter().map(|run| &run.run),
+            sides.new.iter().map(|run| &run.run),
+        ),
+        doubts: doubts.map(|doubt| doubt.to_string()).collect(),
+        comparison,
+        noise,
+    }
+}
+
+fn headline(compared: &ComparedRuns<'_>, findings: &[Finding]) -> ComparisonHeadline {
+    match findings.first() {
+        Some(first) => compared.headline().or_finding(
+            first.word(),
+            &first.reason,
+            first.kind != FindingKind::NoConclusion,
+        ),
+        None => compared.headline(),
+    }
+}
+
+/// The comparison page, with the warnings of the runs kept apart from the other notes.
+fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> String {
+    let headline = headline(compared, findings);
+    let is_first_shown = findings
+        .first()
+        .is_some_and(|first| first.word() == headline.word);
+    let further = Vec::from_iter(
+        findings
+            .iter()
+            .skip(is_first_shown.into())
+            .map(Finding::to_string),
+    );
+    let warnings = Vec::from_iter(
+        sides
+            .all()
+            .map(|run| (run.label.as_str(), Trial::unlabelled_warnings(&run.run))),
+    );
+    let mut notes: Vec<Note<'_>> = further.iter().map(|finding| (None, finding.as_str())).collect();
     for (label, warnings) in &warnings {
         notes.extend(warnings.iter().map(|rest| (Some(*label), rest.as_str())));
     }
     // The notes of a comparison begin with the warnings of its trials.
-    let others = comparison.notes.iter().skip(notes.len());
+    let others = compared
+        .comparison
+        .iter()
+        .flat_map(|comparison| &comparison.notes)
+        .skip(notes.len() - further.len());
     notes.extend(others.map(|note| (None, note.as_str())));
-    comparison_page(compared, &notes)
+    comparison_page(compared, &headline, &notes)
 }
 
 fn details(runs: &[RecordedRun]) -> Vec<(String, Detail)> {

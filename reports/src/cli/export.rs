@@ -25,7 +25,13 @@ pub struct ExportArgs {
     #[command(flatten)]
     selection: Selection,
     /// Output file; `-` is standard output.
-    #[arg(short, long, value_name = "FILE", default_value = "-")]
+    #[arg(
+        short,
+        long = "out",
+        alias = "output",
+        value_name = "FILE",
+        default_value = "-"
+    )]
     output: PathBuf,
 }
 

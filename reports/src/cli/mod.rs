@@ -3,9 +3,10 @@
 //! Results go to standard output, everything else to standard error. Exit codes: 0 success, 2 invalid arguments or not a
 //! run, 5 I/O error. Only `merge` ends with the verdict.
 
-mod compare;
+pub(crate) mod compare;
 mod error;
 mod export;
+pub(crate) mod findings;
 pub(crate) mod list;
 mod merge;
 mod recorded;
@@ -65,7 +66,7 @@ enum Command {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
         /// Output file; `-` is standard output [default: report.html or hunt.html in its folder]
-        #[arg(long, value_name = "FILE")]
+        #[arg(short, long, alias = "output", value_name = "FILE")]
         out: Option<PathBuf>,
     },
     /// Print a summary of a run, suite or hunt.
@@ -96,7 +97,7 @@ enum Command {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
         /// Output file; `-` is standard output [default: trace.json in the run's folder]
-        #[arg(long, value_name = "FILE")]
+        #[arg(short, long, alias = "output", value_name = "FILE")]
         out: Option<PathBuf>,
     },
     #[command(flatten)]

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use record::latest::LATEST;
 use record::{RecordError, Run, RunFolder};
 
 use super::{CommandError, recorded};
@@ -100,7 +101,7 @@ impl Sides {
         Ok((trials(&self.base)?, trials(&self.new)?))
     }
 
-    fn all(&self) -> impl Iterator<Item = &RecordedRun> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &RecordedRun> {
         self.base.iter().chain(&self.new)
     }
 
@@ -125,18 +126,19 @@ fn each_run<P: AsRef<Path>>(names: &[P]) -> Vec<PathBuf> {
     let runs = |name: &Path| {
         let path = recorded::run_path(name);
         let entries = path.read_dir().ok().filter(|_| RunFolder::open(&path).is_err());
-        // Without links, because `latest` leads to one of the others.
-        let folders = entries
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        // `latest` may lead into a suite.
+        let folders = entries.into_iter().flatten().flatten().filter(|entry| {
+            entry.path().is_dir() && !(entry.path().is_symlink() && entry.file_name() == LATEST)
+        });
         let mut runs = Vec::from_iter(
             folders
                 .map(|entry| entry.path())
                 .filter(|path| !matches!(RunFolder::open(path), Err(RecordError::NotARun { .. }))),
         );
-        runs.sort();
+        // A link may lead to one of the others.
+        runs.sort_by_key(|path| (path.is_symlink(), path.clone()));
+        let mut seen = BTreeSet::new();
+        runs.retain(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())));
         if runs.is_empty() {
             vec![name.to_owned()]
         } else {

@@ -128,6 +128,14 @@ pub fn compare(base: &[Trial], new: &[Trial], noise: f64) -> Comparison {
             None => notes.extend(left_out(metric, base, new)),
         }
     }
+    let has = |percentile| {
+        metrics
+            .iter()
+            .any(|one| matches!(one.metric, Metric::Latency(_, own) if own == percentile))
+    };
+    if has(500) && !has(990) {
+        notes.push("tail latency was not compared: use longer runs, which have a p99".to_owned());
+    }
     let adjusted = holm(&metrics.iter().map(|metric| metric.p).collect::<Vec<f64>>());
     // The corrected p of complete separation. If that is not significant, no result can be.
     let decidable = smallest_p(base.len(), new.len()) * metrics.len() as f64 <= ALPHA;

@@ -74,7 +74,9 @@ pub(crate) fn headline(comparison: &Comparison) -> String {
         ComparisonVerdict::Unchanged => "UNCHANGED",
         ComparisonVerdict::Mixed => "MIXED: some metrics improved, others regressed",
         ComparisonVerdict::Undecided => "UNDECIDED: the data neither shows nor excludes a change",
-        ComparisonVerdict::NotComparable => "NOT COMPARABLE: the runs have no metric in common",
+        ComparisonVerdict::NotComparable => {
+            "NOT COMPARABLE: the runs have different conditions, or no metric in common"
+        }
     };
     let (base, new) = comparison.trials;
     format!("{verdict} ({base} and {})", count(new, "run"))

@@ -170,10 +170,10 @@ pub struct TrialError {
 }
 
 /// The share of the operations that did not succeed.
-pub(super) const ERROR_RATE: Metric = Metric::Run("error_rate");
+pub(crate) const ERROR_RATE: Metric = Metric::Run("error_rate");
 
 /// Failure rate above which there is a warning: failing fast improves the latency of the rest.
-pub const FAILED_SHARE_MAX: f64 = 0.001;
+pub(crate) const FAILED_SHARE_MAX: f64 = 0.001;
 
 impl Trial {
     /// Takes the numbers from a record.
@@ -255,7 +255,7 @@ impl Trial {
 }
 
 /// The totals of all operations; older records only have them for a single kind of operation.
-fn all_operations(load: &Load) -> Option<&OperationLoad> {
+pub(crate) fn all_operations(load: &Load) -> Option<&OperationLoad> {
     let mut operations = load.operations.values();
     match (&load.total, operations.next(), operations.next()) {
         (Some(total), _, _) => Some(total),

@@ -46,6 +46,26 @@ pub struct ComparisonHeadline {
     icon: &'static str,
 }
 
+impl ComparisonHeadline {
+    /// The headline of a finding instead, unless this one is a failure already.
+    pub(crate) fn or_finding(self, word: &'static str, reason: &str, is_proven: bool) -> ComparisonHeadline {
+        if self.class == "bad" {
+            return self;
+        }
+        let (class, icon) = if is_proven {
+            ("bad", "✗")
+        } else {
+            ("warning", "?")
+        };
+        ComparisonHeadline {
+            word,
+            reason: sentence(reason) + ".",
+            class,
+            icon,
+        }
+    }
+}
+
 /// Renders a comparison page.
 pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
     let notes = compared
@@ -53,7 +73,7 @@ pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
         .iter()
         .flat_map(|comparison| &comparison.notes);
     let notes: Vec<Note<'_>> = notes.map(|note| split_note(compared, note)).collect();
-    comparison_page(compared, &notes)
+    comparison_page(compared, &compared.headline(), &notes)
 }
 
 /// A note of a comparison: the name of the run with which it begins, if it is about one, and the rest of it.
@@ -75,15 +95,18 @@ fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
     (about, &note[about.map_or(0, str::len)..])
 }
 
-/// The page with these notes in place of the comparison's own.
-pub(crate) fn comparison_page(compared: &ComparedRuns<'_>, notes: &[Note<'_>]) -> String {
-    let headline = compared.headline();
+/// The page with this headline and these notes in place of the comparison's own.
+pub(crate) fn comparison_page(
+    compared: &ComparedRuns<'_>,
+    headline: &ComparisonHeadline,
+    notes: &[Note<'_>],
+) -> String {
     let ComparisonHeadline {
         word,
         reason,
         class,
         icon,
-    } = &headline;
+    } = headline;
     let body = html! {
         header {
             p.kind { "Comparison" }
@@ -153,12 +176,9 @@ impl ComparedRuns<'_> {
         let doubt = match (doubts, undecided.as_str()) {
             (Some(doubt), _) => doubt.clone(),
             (None, "") => return (class, icon, word, reason),
-            (None, _) => format!("some checks of the new runs are inconclusive: {undecided}"),
+            (None, _) => format!("Some checks of the new runs are inconclusive: {undecided}"),
         };
-        let because = format!(
-            "{}. These results are inconclusive until this is resolved.",
-            sentence(&doubt)
-        );
+        let because = format!("{doubt}. These results are inconclusive until this is resolved.");
         ("warning", "?", "Inconclusive", because)
     }
 }

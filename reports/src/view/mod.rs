@@ -151,17 +151,29 @@ pub(crate) fn latencies(operation: &OperationLoad, measure: Measure) -> Option<&
 }
 
 /// Successful reads that found no value, and all successful reads.
-pub(crate) fn missed_reads(load: &Load) -> Option<(u64, u64)> {
-    let (missed, all) = load
-        .operations
+pub(crate) fn reads(load: &Load) -> (u64, u64) {
+    load.operations
         .iter()
         .filter(|(operation, _)| **operation == Operation::Get)
         .map(|(_, of)| {
             let missed = of.outcomes.get(&OutcomeKind::NotFound);
             (missed.map_or(0, |outcome| outcome.count), of.counts.ok)
         })
-        .fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-    (missed > 0).then_some((missed, all))
+        .fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+}
+
+/// [`reads`], if any found no value.
+pub(crate) fn missed_reads(load: &Load) -> Option<(u64, u64)> {
+    Some(reads(load)).filter(|(missed, _)| *missed > 0)
+}
+
+/// Whether the target of a run only answers, and keeps no values.
+pub(crate) fn stores_nothing(run: &Run) -> bool {
+    let target = run
+        .manifest
+        .as_ref()
+        .and_then(|manifest| manifest.configuration["target"].as_str());
+    target.is_some_and(|url| url.starts_with("null:") || url.starts_with("echo:"))
 }
 
 /// [`missed_reads`] as text: `12 of 3,000 reads found nothing`.

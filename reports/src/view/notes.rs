@@ -2,7 +2,7 @@
 
 use record::{Check, CheckName, CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
 
-use super::{conflicting_leaders, effective, missed_reads, missed_reads_text};
+use super::{conflicting_leaders, effective, missed_reads, missed_reads_text, stores_nothing};
 
 /// Warnings for the reader: gaps and contradictions in the record.
 pub(crate) fn notes(run: &Run) -> Vec<String> {
@@ -147,9 +147,7 @@ pub(crate) fn missed_note(run: &Run) -> Option<String> {
     let manifest = run.manifest.as_ref()?;
     let configuration = &manifest.configuration;
     let unloaded = configuration.pointer("/load/preload")?.as_bool() == Some(false);
-    let target = configuration.get("target").and_then(|target| target.as_str());
-    let stores_nothing = target.is_some_and(|url| url.starts_with("null:") || url.starts_with("echo:"));
-    let text = missed_reads_text(load).filter(|_| unloaded && !stores_nothing && missed > all / 2)?;
+    let text = missed_reads_text(load).filter(|_| unloaded && !stores_nothing(run) && missed > all / 2)?;
     let advice = match manifest.kind {
         RunKind::Load => {
             " Pass --preload, or read the records of `loadgen load` with --no-preload and the same --key-prefix, --key-space and --key-size."

@@ -7,7 +7,8 @@ use serde::de::value::{MapAccessDeserializer, StringDeserializer};
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-pub(super) const PREFIX: &str = "x-";
+/// The beginning of a top-level key that means nothing.
+pub const PREFIX: &str = "x-";
 
 /// A map that is read as if it had no keys with [`PREFIX`].
 pub(super) struct WithoutExtensions<T>(pub(super) T);

@@ -9,6 +9,7 @@ mod schema;
 mod shape;
 mod unknown_word;
 
+pub use extensions::PREFIX as EXTENSION_PREFIX;
 pub use location::{Location, Spanned};
 pub use nearest::nearest;
 pub use parse::{parse_yaml, read_yaml};

@@ -5,12 +5,12 @@ use std::error::Error as _;
 use std::path::Path;
 
 use clap::{Arg, ArgAction, Command};
-use hosts::yaml::{Problem, Spanned, nearest, parse_yaml, read_yaml};
+use hosts::yaml::{EXTENSION_PREFIX, Problem, Spanned, nearest, parse_yaml, read_yaml};
 use serde::Deserialize;
 use serde_json::Value;
 use stores::endpoints::mask_text;
 
-use super::{Setting, named};
+use super::{Given, Setting, named};
 
 /// A value as it is written, so that `007` or `no` stays that text.
 #[derive(Deserialize)]
@@ -18,12 +18,23 @@ use super::{Setting, named};
 struct Written(String);
 
 /// Returns an error message.
-pub(super) fn read(path: &Path, command: &Command) -> Result<Vec<Setting>, String> {
+pub(super) fn read(path: &Path, given: &Given<'_>) -> Result<Vec<Setting>, String> {
     let file = path.display().to_string();
     let parse = |text: &str| {
-        settings(text, command).map_err(|problem| problem.describe(&file, text).trim_end().to_owned())
+        settings(text, given).map_err(|problem| problem.describe(&file, text).trim_end().to_owned())
     };
-    read_yaml(path, parse).map_err(|error| format!("cannot read {file}: {error}"))?
+    let settings = read_yaml(path, parse).map_err(|error| format!("cannot read {file}: {error}"))??;
+    let names = settings.iter().map(|(name, _)| name.as_str());
+    let mut unused = Vec::from_iter(names.filter(|name| named(given.command, name).is_none()));
+    unused.dedup();
+    if !unused.is_empty() {
+        edges::say!(
+            "warning: these options of {file} have no effect on `loadgen {}`: {}",
+            given.command.get_name(),
+            unused.join(", ")
+        );
+    }
+    Ok(settings)
 }
 
 /// Whether each use of an option adds to the others. A list of nodes is replaced as a whole.
@@ -31,52 +42,75 @@ pub(super) fn is_repeatable(option: &Arg) -> bool {
     matches!(option.get_action(), ArgAction::Append) && option.get_value_delimiter().is_none()
 }
 
-fn settings(text: &str, command: &Command) -> Result<Vec<Setting>, Problem> {
+fn settings(text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
+    let mut entries = parse_yaml::<BTreeMap<String, Spanned<Value>>>(text)?;
+    entries.retain(|key, _| !key.starts_with(EXTENSION_PREFIX));
+    let preloads = ["preset", "ycsb"]
+        .iter()
+        .any(|name| given.has(name) || entries.contains_key(*name));
     let mut settings = Vec::new();
-    for (key, value) in parse_yaml::<BTreeMap<String, Spanned<Value>>>(text)? {
+    for (key, value) in entries {
         let refuse = |message: String| Problem::error(value.location(), message);
         let name = key.replace('_', "-");
         let name = if name == "thresholds" { "threshold" } else { &name };
-        let option = named(command, &format!("--{name}")).filter(|_| !["config", "help"].contains(&name));
-        let Some(option) = option else {
+        // The file of a run also serves the commands that prepare it.
+        let option =
+            named(given.command, name).or_else(|| named(given.program.find_subcommand("run")?, name));
+        let Some(option) = option.filter(|_| !["config", "help"].contains(&name)) else {
             let problem = refuse(format!(
                 "`{key}` is not an option of `loadgen {}` in a file",
-                command.get_name()
+                given.command.get_name()
             ));
-            let longs = command.get_arguments().filter_map(Arg::get_long);
+            let longs = given.command.get_arguments().filter_map(Arg::get_long);
             return Err(match nearest(name, longs).filter(|meant| *meant != name) {
                 Some(meant) => problem.note(format!("did you mean `{meant}`?")),
                 None => problem,
             });
         };
-        if !option.get_action().takes_values() {
-            let is_on = value
-                .as_bool()
-                .ok_or_else(|| refuse(format!("`{key}` takes true or false")))?;
-            settings.extend(is_on.then(|| (name.to_owned(), None)));
-            continue;
-        }
-        let texts = match &value.value {
-            Value::Array(entries) if matches!(option.get_action(), ArgAction::Append) => {
-                entries.iter().map(scalar).collect()
+        if option.get_action().takes_values() {
+            let texts = texts(option, &value, || as_written(text, &key));
+            for text in texts.map_err(|shape| refuse(format!("`{key}` takes {shape} on the command line")))? {
+                check(option, &text).map_err(|why| refuse(format!("`{key}` is not valid: {why}")))?;
+                settings.push((name.to_owned(), Some(text)));
             }
-            Value::Object(weights) if name == "mix" => {
-                let weights = weights
-                    .iter()
-                    .map(|(operation, weight)| format!("{operation}={weight}"));
-                Some(vec![Vec::from_iter(weights).join(",")])
-            }
-            Value::String(text) => Some(vec![text.clone()]),
-            single => scalar(single).map(|single| vec![as_written(text, &key).unwrap_or(single)]),
-        };
-        for text in
-            texts.ok_or_else(|| refuse(format!("`{key}` takes a single value, as on the command line")))?
+        } else if scalar(&value)
+            .and_then(|text| text.parse().ok())
+            .ok_or_else(|| refuse(format!("`{key}` takes true or false")))?
         {
-            check(option, &text).map_err(|why| refuse(format!("`{key}` is not valid: {why}")))?;
-            settings.push((name.to_owned(), Some(text)));
+            settings.push((name.to_owned(), None));
+        } else if name == "preload" && preloads {
+            settings.push(("no-preload".to_owned(), None));
         }
     }
     Ok(settings)
+}
+
+/// The value of each use of an option, or the shape that the option takes.
+fn texts(
+    option: &Arg,
+    value: &Value,
+    as_written: impl Fn() -> Option<String>,
+) -> Result<Vec<String>, &'static str> {
+    const LIST: &str = "a list of texts, each in quotes and as";
+    let is_list = matches!(option.get_action(), ArgAction::Append);
+    let has_commas = matches!(option.get_long(), Some("mix" | "stages" | "rates"));
+    let parts: Option<Vec<String>> = match value {
+        // All entries are commented out.
+        Value::Null if is_list || has_commas => return Ok(Vec::new()),
+        Value::Array(entries) if is_list || has_commas => entries.iter().map(scalar).collect(),
+        Value::Object(weights) if option.get_long() == Some("mix") => weights
+            .iter()
+            .map(|(operation, weight)| Some(format!("{operation}={}", scalar(weight)?)))
+            .collect(),
+        Value::String(text) => Some(vec![text.clone()]),
+        single => scalar(single).map(|single| vec![as_written().unwrap_or(single)]),
+    };
+    let parts = parts.ok_or(if is_list || has_commas {
+        LIST
+    } else {
+        "a single value, as"
+    })?;
+    Ok(if has_commas { vec![parts.join(",")] } else { parts })
 }
 
 fn scalar(value: &Value) -> Option<String> {
