@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hosts::yaml::Spanned;
 
-use crate::model::{Addresses, Definition, Operation, Text};
+use crate::model::{Addresses, Definition, Exchange, Operation, Text};
 use crate::{encoding, template};
 
 /// The default of `starts_within`.
@@ -122,6 +122,20 @@ impl Definition {
             (None, None) if self.client.builtin.is_some() => Operation::ALL.to_vec(),
             (None, None) => vec![Operation::Read, Operation::Write],
         }
+    }
+
+    /// The requests of the operations of an HTTP client.
+    pub(crate) fn exchanges(&self) -> impl Iterator<Item = &Exchange> {
+        let first = Operation::ALL
+            .into_iter()
+            .filter_map(|operation| self.client.http.as_ref()?.exchange(operation));
+        first.flat_map(|exchange| exchange.chain())
+    }
+
+    /// The headers of [`Self::exchanges`], by name.
+    pub(crate) fn headers(&self) -> impl Iterator<Item = (&String, &Text)> {
+        let common = self.client.http.iter().flat_map(|http| &http.headers);
+        common.chain(self.exchanges().flat_map(|exchange| &exchange.headers))
     }
 
     /// Whether the client can run transactions.

@@ -10,6 +10,7 @@ pub mod model;
 mod options;
 mod placeholders;
 mod schema;
+mod secrets;
 pub mod template;
 
 pub use facts::Port;

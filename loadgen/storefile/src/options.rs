@@ -36,7 +36,8 @@ impl Definition {
             }
             if let Some(allowed) = self.allowed.get(name).filter(|allowed| !allowed.contains(value)) {
                 return Err(format!(
-                    "`{name}: {value}`: the values are `{}`",
+                    "`{name}: {}`: the values are `{}`",
+                    edges::secrets::mask_setting(name, value),
                     allowed.join("`, `")
                 ));
             }

@@ -37,7 +37,7 @@ pub(super) struct DoctorArgs {
     nodes: Option<u8>,
 
     /// New directory for the logs [default: target/doctor/NAME-TIME].
-    #[arg(long, value_name = "DIR")]
+    #[arg(short, long, alias = "output", value_name = "DIR")]
     out: Option<PathBuf>,
 
     /// Print every command, request and response.
@@ -99,6 +99,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
     let tell =
         ProgressSink::new(move |event| shared.lock().unwrap_or_else(PoisonError::into_inner).event(event));
     let ended = examine(&spec, interrupt, &tell).await;
+    cluster::mask_files(&folder);
     if ended.is_ok() {
         for node in (0..spec.nodes).map(loadgen::target::node_name) {
             // The logs stay.

@@ -37,7 +37,7 @@ pub(super) struct UpArgs {
     nodes: Option<u8>,
 
     /// Directory for the data and logs of the nodes [default: a temporary directory, removed at the end].
-    #[arg(long, value_name = "DIR")]
+    #[arg(short, long, alias = "output", value_name = "DIR")]
     out: Option<PathBuf>,
 
     /// Print the endpoints as one JSON document.
@@ -127,7 +127,15 @@ async fn up(arguments: &UpArgs, store: Option<Arc<dyn Target>>) -> Result<(), Bo
     let interrupt = super::watch_for_interrupt()?;
     match store {
         None => up_raft(arguments, interrupt).await,
-        Some(store) => up_local(arguments, store, interrupt).await,
+        Some(store) => {
+            let ended = up_local(arguments, store, interrupt).await;
+            // The rest of the directory may be the user's.
+            let names = (0..).map(loadgen::target::node_name);
+            let nodes =
+                names.map_while(|name| Some(arguments.out.as_ref()?.join(name)).filter(|node| node.is_dir()));
+            nodes.for_each(|node| crate::cluster::mask_files(&node));
+            ended
+        }
     }
 }
 

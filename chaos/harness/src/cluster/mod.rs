@@ -30,6 +30,7 @@ mod peer_router;
 mod process;
 mod relocation;
 mod replacement;
+mod secrets;
 mod shutdown;
 mod starting;
 
@@ -64,6 +65,7 @@ pub use links::{Link, link_names, still_open};
 pub use loadgen::target::Exit;
 pub(crate) use node_names::NodeNames;
 pub use process::NodeProcess;
+pub(crate) use secrets::mask_files;
 pub use tracer::Watch;
 
 /// Time between two polls of whether the nodes agree.
@@ -165,6 +167,7 @@ impl Cluster {
 
     /// Chooses the ports.
     async fn prepare(spec: &ClusterConfig, proxy: FaultProxy) -> Result<Cluster, ClusterError> {
+        edges::secrets::remember_options(&spec.node_arguments);
         let kind = spec.store.kind(NodeOptions {
             command: spec.command.clone(),
             arguments: spec.node_arguments.clone(),

@@ -88,6 +88,7 @@ impl fmt::Display for Finding {
 }
 
 fn shown_lines(text: &str) -> Vec<String> {
+    let text = edges::secrets::mask_known(text);
     let lines: Vec<&str> = text.trim_end().lines().collect();
     let shorten = |line: &&str| {
         let line = printable(&line.replace('\t', "    "));

@@ -158,6 +158,7 @@ impl Run<'_> {
 
     /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
     fn finish(self, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
+        crate::cluster::mask_files(&self.folder.file(NODES));
         let result = Finished::judge(&self.with_measured_time(), manifest, ended);
         let has_passed = result
             .as_ref()

@@ -10,15 +10,24 @@ use super::Variant;
 use crate::runs::{Scratch, chaos, printed, signal, text};
 
 const SECRET: &str = "made-up-word";
+const TOKEN: &str = "made-up-token";
 
-/// Its nodes start only with the password. Its client sends two secrets, and writes only to a path from the environment.
+fn has_secret(text: &str) -> bool {
+    text.contains(SECRET) || text.contains(TOKEN)
+}
+
+/// Its nodes start only with the password, which they log and have in a file.
+/// Its client sends two secrets, and writes only to a path from the environment.
 fn store() -> Variant {
-    let guard =
-        r#"  command: [sh, -c, 'test "$0" = made-up-$(echo word) && exec "$@"', '{with.password}', python3,"#;
+    let guard = r#"  command: [sh, -c, 'test "$0" = made-up-$(echo word) && echo "got $0" && exec "$@"', '{with.password}', python3,"#;
     Variant::tiny()
         .replace("PUT /kv/", "PUT /{env.TINY_PATH}/")
         .replace("settings: {", "settings: { password: none,")
         .replace("  command: [python3,", guard)
+        .replace(
+            "\nnode:\n",
+            "\nnode:\n  files: { a.conf: 'login {with.password}' }\n",
+        )
         .replace(
             "  http:\n",
             "  http:\n    headers: { Authorization: '{with.password}', X-Token: '{env.TINY_TOKEN}' }\n",
@@ -37,7 +46,7 @@ fn command(scratch: &Scratch, line: &str) -> Command {
     let mut command = chaos(&Vec::from_iter(line.split(' ')));
     command
         .current_dir(&scratch.folder)
-        .envs([("TINY_TOKEN", SECRET), ("TINY_PATH", "kv")]);
+        .envs([("TINY_TOKEN", TOKEN), ("TINY_PATH", "kv")]);
     command
 }
 
@@ -46,7 +55,7 @@ fn command(scratch: &Scratch, line: &str) -> Command {
 fn assert_says(scratch: &Scratch, line: &str, code: i32, words: &str) {
     let printed = printed(&command(scratch, line).output().unwrap(), code);
     assert!(
-        printed.contains(words) && !printed.contains(SECRET),
+        printed.contains(words) && !has_secret(&printed),
         "{line}: {printed}"
     );
 }
@@ -70,7 +79,7 @@ fn assert_no_secret_below(path: &Path) -> usize {
             .sum();
     }
     assert!(
-        !text(&fs::read(path).unwrap_or_default()).contains(SECRET),
+        !has_secret(&text(&fs::read(path).unwrap_or_default())),
         "{}",
         path.display()
     );
@@ -116,6 +125,11 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
             &[2],
             "in its place",
         ),
+        (
+            format!("doctor {store} {with} --nodes 1 --verbose --out doctor"),
+            ran,
+            "X-Token: ***",
+        ),
         (format!("replay given --trust {with} --out again"), ran, "again"),
         (
             format!("run {plain} {target} {with}-too --out refused"),
@@ -131,7 +145,7 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
         let output = command(&scratch, &line).output().unwrap();
         let printed = text(&output.stdout) + &text(&output.stderr);
         let is_expected = codes.contains(&output.status.code().unwrap()) && printed.contains(word);
-        assert!(is_expected && !printed.contains(SECRET), "{line}: {output:?}");
+        assert!(is_expected && !has_secret(&printed), "{line}: {output:?}");
     }
     assert!(assert_no_secret_below(scratch.folder.path()) > 20);
 }
@@ -219,4 +233,14 @@ fn a_cluster_that_does_not_come_up_shows_no_password() {
     }
     let line = format!("up --target redis://:{SECRET}@127.0.0.1:0");
     assert_says(&scratch, &line, 2, ":***@");
+}
+
+#[test]
+fn a_client_program_that_repeats_the_password_does_not_spread_it() {
+    let (inputs, scratch) = (Scratch::new(), Scratch::new());
+    let client = r#"client: { command: [sh, -c, 'echo "no login with $0" >&2; exit 1', '{with.password}'] }"#;
+    let store = store().without("client").and(client).write(inputs.folder.path());
+    let line = format!("doctor {store} --with password={SECRET} --nodes 1 --out doctor");
+    assert_says(&scratch, &line, 5, "no login with ***");
+    assert!(assert_no_secret_below(scratch.folder.path()) > 0);
 }

@@ -29,6 +29,7 @@ impl Token {
 
     /// A token that never changes.
     pub(super) fn given(user: Option<&str>, password: &str) -> Token {
+        edges::secrets::remember(password);
         let text = match user {
             None if !password.contains(':') => password.to_owned(),
             user => format!("{}:{password}", user.unwrap_or_default()),
@@ -90,6 +91,7 @@ fn read(file: &Path, user: Option<&str>) -> Result<Secret, WireSecurityError> {
             "expected one line with a token, a password or user:password".to_owned(),
         ));
     }
+    edges::secrets::remember(super::secret::split_login(line).1);
     Ok(Secret::new(match user.map(|user| format!("{user}:")) {
         Some(before) if !line.starts_with(&before) => before + line,
         _ => line.to_owned(),

@@ -1,5 +1,6 @@
 //! Problems in YAML files, rendered with the offending line.
 
+use edges::secrets::{mask_yaml_line, mask_yaml_message};
 use record::format::{count, printable};
 
 use super::Location;
@@ -83,15 +84,18 @@ impl Problem {
     /// Like [`Problem::render`], but without the severity in front.
     #[doc(hidden)]
     pub fn describe(&self, file: &str, source: &str) -> String {
+        let place = self.place.filter(|place| *place != Location::COMMAND_LINE);
+        let line = place.and_then(|place| source.lines().nth(place.line.saturating_sub(1)));
+        let shortened = |sentence: &str| shortened(&mask_yaml_message(sentence, line.unwrap_or_default()));
         let mut text = format!("{}\n", shortened(&self.message));
         let mut margin = 0;
         let hint = self.hint.as_deref().map(shortened);
-        if let Some(place) = self.place.filter(|place| *place != Location::COMMAND_LINE) {
+        if let Some(place) = place {
             let number = place.line.to_string();
             margin = number.len();
             text += &format!("{:margin$} ┌ {file}:{}:{}\n", "", place.line, place.column);
-            if let Some(line) = source.lines().nth(place.line.saturating_sub(1)) {
-                let (shown, carets) = excerpt(&edges::secrets::mask_yaml_line(line), place);
+            if let Some(line) = line {
+                let (shown, carets) = excerpt(&mask_yaml_line(line), place);
                 let hint = hint.map(|hint| format!(" {hint}")).unwrap_or_default();
                 text += &format!("{number} │ {shown}\n");
                 text += &format!("{:margin$} │ {carets}{hint}\n", "");

@@ -12,6 +12,7 @@ mod source;
 mod tests;
 mod topology;
 mod transactions;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,9 +21,10 @@ use hosts::yaml::{Location, Problem, Spanned, nearest, parse_yaml};
 
 use crate::model::{Anomaly, Assumption, BUILTIN_CLIENTS, Definition, Operation, Pattern};
 use placeholders::Scope;
-pub(crate) use plausibility::{implausibilities, unexpanded_variables};
+pub(crate) use plausibility::implausibilities;
 use source::Source;
 pub(crate) use source::with_advice_on_quotes;
+pub(crate) use variables::unexpanded_variables;
 
 /// A longer time is a mistake, and may be beyond the range of a clock.
 const DURATION_MAX: Duration = Duration::from_secs(86_400);

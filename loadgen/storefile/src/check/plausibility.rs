@@ -41,7 +41,16 @@ impl Check<'_> {
                 .iter()
                 .filter(|operand| !used.iter().any(|name| name == *operand))
             {
-                let advice = "put it into the path, the body or a header, or compare with it by `equals`";
+                let advice = if exchange
+                    .body
+                    .iter()
+                    .chain([&exchange.request])
+                    .any(|text| text.contains(&format!("${{{operand}}}")))
+                {
+                    "write it without a `$`"
+                } else {
+                    "put it into the path, the body or a header, or compare with it by `equals`"
+                };
                 self.refuse(
                     exchange.request.location(),
                     format!("this operation does not use `{{{operand}}}`"),
@@ -66,40 +75,8 @@ impl Check<'_> {
     }
 }
 
-/// Warnings about what looks like a variable in a command that no shell sees. The program itself may expand it.
-pub(crate) fn unexpanded_variables(file: &StoreFile) -> Vec<Problem> {
-    let check = Check::of(file, &file.text);
-    let is_script =
-        |word: &Text| word.starts_with('-') && !word.starts_with("--") && word.ends_with(['c', 'e']);
-    let words = commands(file)
-        .filter(|command| !command.iter().any(is_script))
-        .flatten();
-    let warning = |word: &Text| {
-        let name = match word.split_once("${") {
-            Some((_, rest)) => rest.split_once('}')?.0,
-            None => word.strip_prefix('$')?,
-        };
-        let meant = match check.scope_of(name) {
-            Some(_) => name.to_owned(),
-            None if !name.is_empty() && name.chars().all(|c| c.is_ascii_uppercase() || c == '_') => {
-                format!("env.{name}")
-            }
-            None => return None,
-        };
-        let message = format!(
-            "no shell runs this command, so the program gets `{}` as it is",
-            **word
-        );
-        Some(
-            Problem::warning(word.location(), message)
-                .note(format!("for its value, write `{{{meant}}}`, without the `$`")),
-        )
-    };
-    words.filter_map(warning).collect()
-}
-
 /// The commands that start a node, ask it, or serve as its client.
-fn commands(file: &Definition) -> impl Iterator<Item = &[Text]> {
+pub(super) fn commands(file: &Definition) -> impl Iterator<Item = &[Text]> {
     let node = &file.node;
     let ready = node.ready.as_ref().and_then(|ready| ready.command.as_ref());
     let single = [

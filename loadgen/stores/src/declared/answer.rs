@@ -102,6 +102,7 @@ impl<'a> Claim<'a> {
             Claim::BrokenClient => LAST_LINES_MAX,
             _ => WORDS_MAX,
         };
+        let words = edges::secrets::mask_known(words);
         let words = words.trim().chars().take(limit);
         let words: String = words
             .map(|one| if one.is_control() { ' ' } else { one })
@@ -228,5 +229,12 @@ mod tests {
             assert_eq!(found, claim);
             assert!(words.ends_with("no [fail by b.yaml:1]"), "{words}");
         }
+    }
+
+    #[test]
+    fn an_error_loses_a_known_secret_before_it_is_shortened() {
+        edges::secrets::remember("word-of-a-login");
+        let words = "x".repeat(WORDS_MAX - 8) + "word-of-a-login";
+        assert!(Claim::NoRule.error(&words).message.ends_with("x*** [no rule]"));
     }
 }

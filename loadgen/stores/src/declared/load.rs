@@ -80,6 +80,7 @@ impl Launch for FileLaunch {
         let values = Placeholders::without_nodes(self.file, &self.settings);
         let found = programs::find_all(installed, &values, &programs::node_commands(self.file));
         found.map_err(|missing| missing.into_error(self.file))?;
+        edges::secrets::remember_options(additional);
         let state = ClusterState::default();
         state.lock().addressing = addresses::on_machine(self.file);
         Ok(Some(Arc::new(Launcher {

@@ -104,7 +104,7 @@ impl Launcher {
                     let place = self.file.cite(extraction.location());
                     return Err(format!(
                         "cannot keep `{name}` ({place}): {error}; the output was: {:.300}",
-                        output.trim()
+                        edges::secrets::mask_known(output.trim())
                     ));
                 }
             }

@@ -19,6 +19,7 @@ use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
 
 /// The client of a store file, with these settings. Fails if one is unknown or invalid.
 pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn Target>, String> {
+    file.remember_secrets(settings);
     let given = parts::checked(file, settings)?;
     let settings = file.settings_with(&given)?;
     let client = match &file.client.builtin {

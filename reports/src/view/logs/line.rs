@@ -1,6 +1,6 @@
 //! A line of a log as a page shows it: short, without colours, and without what looks like a secret.
 
-use edges::secrets::{mask_argument, replaced, secrets_in_line};
+use edges::secrets::mask_line;
 use edges::text::without_colours;
 
 /// The rest of a line is not looked at.
@@ -10,16 +10,7 @@ const CHARS_MAX: usize = 400;
 
 pub(super) fn shown(bytes: &[u8]) -> String {
     let plain = without_colours(String::from_utf8_lossy(bytes).trim_end());
-    let masked = replaced(&plain, secrets_in_line(&plain));
-    let words = masked.split_inclusive(char::is_whitespace);
-    let words = words.map(|word| {
-        if word.contains("://") {
-            mask_argument(word)
-        } else {
-            word.to_owned()
-        }
-    });
-    crate::view::beginning(&words.collect::<String>(), CHARS_MAX)
+    crate::view::beginning(&mask_line(&plain), CHARS_MAX)
 }
 
 #[cfg(test)]

@@ -58,7 +58,11 @@ fn last_lines(output: &mut File) -> io::Result<String> {
     output.rewind()?;
     output.read_to_end(&mut text)?;
     let text = String::from_utf8_lossy(&text);
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    let lines: Vec<String> = text
+        .lines()
+        .filter(|line| !line.trim().is_empty())
+        .map(edges::secrets::mask_line)
+        .collect();
     Ok(lines[lines.len().saturating_sub(LINES_MAX)..].join(" | "))
 }
 

@@ -49,7 +49,7 @@ impl Response {
         let location = self.header("location").filter(|_| self.status / 100 == 3);
         let location = location.map(|to| format!(" to {to}")).unwrap_or_default();
         let words = format!("HTTP {}{location}: {}", self.status, self.text().trim());
-        words.trim_end_matches([':', ' ']).to_owned()
+        edges::secrets::mask_known(words.trim_end_matches([':', ' ']))
     }
 
     /// Whether the list in a header has this word.

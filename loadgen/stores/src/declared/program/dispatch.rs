@@ -339,6 +339,7 @@ impl Dispatch {
 /// A line for a message: in backticks, shortened, and without control characters.
 pub(super) fn quoted(line: &str) -> String {
     const CHARS_MAX: usize = 160;
+    let line = edges::secrets::mask_line(line);
     let shown = line.trim().chars().take(CHARS_MAX);
     let shown: String = shown
         .map(|one| if one.is_control() { ' ' } else { one })

@@ -312,7 +312,8 @@ impl Codec for Resp {
 
 /// The text of an error. The error for an unknown command repeats its arguments, which are left out: they may be a password.
 fn error_text(error: &[u8]) -> String {
-    let text = String::from_utf8_lossy(error);
+    // Redis quotes the arguments of a command that it does not know, such as a renamed AUTH.
+    let text = edges::secrets::mask_known(&String::from_utf8_lossy(error));
     let words = text.split(", with args beginning with").next();
     words.unwrap_or_default().to_owned()
 }

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use edges::secrets::{mask_setting, replaced, secrets_in_line};
+use edges::secrets::mask_line;
 use edges::text::without_colours;
 
 /// How many bytes are read from each end of a long log.
@@ -186,7 +186,7 @@ impl Log {
             if !shown.is_empty() && !chosen.contains(&(number - 1)) {
                 shown.push(GAP.to_owned());
             }
-            shown.push(shortened(&masked(&self.lines[number].text)));
+            shown.push(shortened(&mask_line(&self.lines[number].text)));
         }
         shown
     }
@@ -255,13 +255,6 @@ fn severity(line: &str) -> Severity {
             Severity::Plain
         }
     })
-}
-
-/// A line without what looks like a secret: a program that refuses its configuration often quotes it.
-fn masked(line: &str) -> String {
-    let line = replaced(line, secrets_in_line(line));
-    let words = line.split(' ').map(|word| mask_setting("", word));
-    Vec::from_iter(words).join(" ")
 }
 
 fn shortened(line: &str) -> String {

@@ -1,6 +1,10 @@
 //! Finds passwords and tokens in any text, and keeps the secrets in the command line out of errors.
 
+mod known;
+
 use std::collections::BTreeMap;
+
+pub use known::{mask_file, mask_known, remember, remember_options, secrets_of_setting};
 
 /// The placeholder that is shown instead of a secret.
 pub const MASK: &str = "***";
@@ -9,7 +13,7 @@ pub const MASK: &str = "***";
 const TOKEN_SCHEMES: [&str; 7] = ["raft", "nats", "tls", "redis", "rediss", "valkey", "valkeys"];
 
 /// A name with one of these endings is that of a secret, in any letter case, and whatever `-` and `_` it has.
-const SECRET_ENDINGS: [&str; 13] = [
+const SECRET_ENDINGS: [&str; 20] = [
     "password",
     "passwd",
     "passphrase",
@@ -21,6 +25,13 @@ const SECRET_ENDINGS: [&str; 13] = [
     "accesskey",
     "privatekey",
     "unsealkey",
+    "authkey",
+    "encryptionkey",
+    "gossipkey",
+    "basicauth",
+    "credential",
+    "credentials",
+    "jwt",
     "authorization",
     "cookie",
 ];
@@ -33,6 +44,11 @@ const QUOTES: [char; 2] = ['"', '\''];
 pub fn mask_argument(argument: &str) -> String {
     let mut secrets = named_secrets(argument);
     secrets.extend(secret_of_login(argument));
+    // A setting with the wrong sign, unless it is a host and a port.
+    let setting = argument.split_once(':').filter(|(name, value)| {
+        is_secret(name) && !value.starts_with(['/', '*']) && value.parse::<u16>().is_err()
+    });
+    secrets.extend(setting.filter(|_| secrets.is_empty()).map(|(_, value)| value));
     replaced(argument, secrets)
 }
 
@@ -160,11 +176,11 @@ pub fn is_secret(name: &str) -> bool {
     let plain = lower.replace(['-', '_'], "");
     SECRET_ENDINGS.iter().any(|ending| plain.ends_with(ending))
         || SECRET_NAMES.contains(&plain.as_str())
-        || lower.ends_with("_pass")
+        || lower.replace('-', "_").ends_with("_pass")
 }
 
 /// The values in `password=a`, `"password": "a"` and `--password a`. One without quotes may have spaces, so it ends with the line.
-pub fn secrets_in_line(line: &str) -> Vec<&str> {
+fn secrets_in_line(line: &str) -> Vec<&str> {
     let is_separator = |c: char| !(c.is_ascii_alphanumeric() || "-_".contains(c));
     let mut start = 0;
     let values = line.match_indices(is_separator).filter_map(|(end, separator)| {
@@ -190,8 +206,38 @@ pub fn secrets_in_line(line: &str) -> Vec<&str> {
     values.collect()
 }
 
-/// A line of a YAML file with a `*` for each character of its secrets, so that its columns stay. Placeholders are no secrets.
-pub fn mask_yaml_line(line: &str) -> String {
+/// A line that a store or a command has printed, without the known secrets and what looks like one.
+pub fn mask_line(line: &str) -> String {
+    let urls = line.split_whitespace().filter(|word| word.contains("://"));
+    replaced(
+        line,
+        [
+            secrets_in_line(line),
+            known::known_in(line),
+            urls.filter_map(secret_of_login).collect(),
+        ]
+        .concat(),
+    )
+}
+
+/// A message about a line of a YAML file, without the secrets of that line. It may quote them whole, or word by word.
+pub fn mask_yaml_message(message: &str, line: &str) -> String {
+    let secrets = secrets_in_yaml(line)
+        .into_iter()
+        .map(|secret| secret.trim_matches(QUOTES));
+    let words = secrets.flat_map(|secret| {
+        secret
+            .split(' ')
+            .take_while(|word| !word.starts_with('-'))
+            .chain([secret])
+    });
+    // A variable holds no secret, and a short word may be one of the message.
+    let words = words.filter(|word| word.len() > 3 && !word.starts_with(['$', '{']));
+    replaced(message, words.flat_map(|word| message.matches(word)).collect())
+}
+
+/// Placeholders are no secrets.
+fn secrets_in_yaml(line: &str) -> Vec<&str> {
     let values = secrets_in_line(line)
         .into_iter()
         // In a list of arguments, a secret is the entry after its flag.
@@ -202,8 +248,14 @@ pub fn mask_yaml_line(line: &str) -> String {
         .split([' ', '\'', '"'])
         .filter(|word| word.contains("://"))
         .filter_map(secret_of_login);
-    let secrets = values.chain(logins.filter(|secret| !is_placeholder(secret)));
-    let ranges = Vec::from_iter(secrets.map(|secret| {
+    values
+        .chain(logins.filter(|secret| !is_placeholder(secret)))
+        .collect()
+}
+
+/// A line of a YAML file with a `*` for each character of its secrets, so that its columns stay.
+pub fn mask_yaml_line(line: &str) -> String {
+    let ranges = Vec::from_iter(secrets_in_yaml(line).into_iter().map(|secret| {
         let start = secret.as_ptr().addr() - line.as_ptr().addr();
         start..start + secret.len()
     }));
@@ -334,6 +386,8 @@ mod tests {
     fn only_what_looks_like_a_secret_is_masked() {
         for (argument, masked) in [
             ("app:word@host", "app:***@host"),
+            ("password:word", "password:***"),
+            ("db-pass=word", "db-pass=***"),
             (
                 "--endpoint=app:a,b=c@d@10.0.0.1:1",
                 "--endpoint=app:***@10.0.0.1:1",
@@ -354,6 +408,21 @@ mod tests {
             "a:b/my.yaml@c:1",
         ] {
             assert_eq!(mask_argument(argument), argument);
+        }
+    }
+
+    #[test]
+    fn a_message_does_not_quote_the_secrets_of_its_line() {
+        for (line, message) in [
+            ("with: password=WORD", "found `password=WORD` for `with`"),
+            ("target: 'redis://:WORD@a'", "`redis://:WORD@a` is unknown"),
+            (
+                "command: a --password WORD --port 1000",
+                "write [a, --password, WORD, --port, 1000]",
+            ),
+            ("headers: 'X-Token: WORD'", "found `X-Token: WORD`"),
+        ] {
+            assert_eq!(mask_yaml_message(message, line), message.replace("WORD", MASK));
         }
     }
 }

@@ -1,0 +1,4 @@
+name: a
+duration: 20s
+cluster:
+  with: password=made-up-word

@@ -1,0 +1,130 @@
+//! Warns about what looks like a variable, and reaches the store as text. The store itself may expand it, so it is no error.
+
+use std::sync::LazyLock;
+
+use hosts::yaml::Problem;
+use regex_lite::Regex;
+
+use super::Check;
+use super::plausibility::commands;
+use crate::model::Text;
+use crate::{StoreFile, encoding, template};
+
+/// The variables of shells, Compose, Kubernetes and Jinja, each with its name in a group; and the home directory.
+static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\$\{([\w.]+)[^{}]*\}|\$\((\w+)\)|\$(\w+)|\{\{ +([\w.]+) +\}\}|(?:^|=)~/")
+        .expect("the pattern is a constant")
+});
+
+/// Programs that take a script as an argument, by their names without a version.
+const INTERPRETERS: [&str; 13] = [
+    "sh", "bash", "dash", "ash", "ksh", "zsh", "fish", "su", "awk", "perl", "php", "python", "ruby",
+];
+
+pub(crate) fn unexpanded_variables(file: &StoreFile) -> Vec<Problem> {
+    let check = Check::of(file, &file.text);
+    let words = commands(file).filter(|command| !has_script(command)).flatten();
+    let headers = || file.headers().map(|(_, text)| text);
+    let requests = file.exchanges().map(|exchange| &exchange.request);
+    let texts = words
+        .chain(file.node.env.values())
+        .chain(headers())
+        .chain(requests);
+    texts
+        .filter_map(|text| unexpanded(&check, text))
+        .chain(headers().filter_map(unset))
+        .collect()
+}
+
+fn has_script(command: &[Text]) -> bool {
+    let names = command.iter().filter_map(|word| word.rsplit('/').next());
+    let mut rest = names.skip_while(|name| {
+        !INTERPRETERS.contains(&name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'))
+    });
+    rest.next() == Some("awk")
+        || rest
+            .any(|word| word.starts_with('-') && !word.starts_with("--") && word.ends_with(['c', 'e', 'r']))
+}
+
+fn unexpanded(check: &Check<'_>, text: &Text) -> Option<Problem> {
+    VARIABLE.captures_iter(text).find_map(|found| {
+        let name = found
+            .iter()
+            .skip(1)
+            .flatten()
+            .next()
+            .map_or("HOME", |name| name.as_str());
+        let is_of_environment = name.starts_with(char::is_alphabetic) && !name.contains(char::is_lowercase);
+        let meant = match check.scope_of(name) {
+            Some(_) => name.to_owned(),
+            None if is_of_environment => format!("env.{name}"),
+            None => return None,
+        };
+        let message = format!(
+            "nothing expands `{}`, so the store gets it as it is",
+            found[0].trim_matches(['=', '/'])
+        );
+        Some(
+            Problem::warning(text.location(), message)
+                .note(format!("for its value, write `{{{meant}}}` instead")),
+        )
+    })
+}
+
+fn unset(header: &Text) -> Option<Problem> {
+    let mut variables =
+        template::names(header).filter_map(|name| encoding::split(name).0.strip_prefix("env."));
+    let name = variables.find(|name| std::env::var_os(name).is_none())?;
+    let message =
+        format!("the environment variable {name} is not set, so this header is sent without its value");
+    Some(Problem::warning(header.location(), message))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    fn warnings(command: &str, header: &str) -> String {
+        let text = format!(
+            "name: a
+ports: [api]
+node: {{ command: [{command}, '{{api}}'] }}
+client:
+  http:
+    headers: {{ Authorization: '{header}' }}
+    write: {{ request: 'PUT /{{key}}', body: '{{value}}', answers: [{{ status: 200, is: ok }}] }}
+    read: {{ request: 'GET /{{key}}', answers: [{{ status: 200, is: ok }}, {{ status: 404, is: absent }}] }}"
+        );
+        let file = StoreFile::parse("/here/a.yaml".as_ref(), &text).unwrap();
+        unexpanded_variables(file)
+            .iter()
+            .map(|warning| warning.describe("a.yaml", &text))
+            .collect()
+    }
+
+    #[test]
+    fn a_variable_that_nothing_expands_gets_a_warning() {
+        for (command, header, advice) in [
+            ("a, -c, '${data}/x'", "a", "`{data}`"),
+            ("python3, a.py, '{{ data }}'", "a", "`{data}`"),
+            ("a, '--dir=$HOME/x'", "a", "`{env.HOME}`"),
+            ("a, '--dir=~/x'", "a", "`{env.HOME}`"),
+            ("a, '${S3_URL:-x}'", "a", "`{env.S3_URL}`"),
+            ("a, '$(POD)'", "a", "`{env.POD}`"),
+            ("a", "Bearer ${TOKEN}", "`{env.TOKEN}`"),
+            (
+                "a",
+                "Bearer {env.WHITEWATER_UNSET}",
+                "WHITEWATER_UNSET is not set",
+            ),
+        ] {
+            let printed = warnings(command, header);
+            assert!(printed.contains(advice), "{command} {header}: {printed}");
+        }
+        for command in ["/bin/sh, -ec, 'a $HOME'", "a, '$1', '^b$', '{$set: 1}'"] {
+            assert_eq!(warnings(command, "{env.PATH}"), "", "{command}");
+        }
+    }
+}
