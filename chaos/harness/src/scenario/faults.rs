@@ -91,9 +91,10 @@ impl<'de> Deserialize<'de> for Faults {
                     match key.as_str() {
                         RANDOM => kinds = Some(map.next_value::<Vec<Spanned<RandomKind>>>()?),
                         EPISODES => version = Some(map.next_value()?),
-                        kind if crate::fault::is_kind(kind) => {
+                        kind if crate::fault::is_kind(kind.trim_start_matches('-')) => {
+                            let kind = kind.trim_start_matches('-');
                             let advice = format!(
-                                "`faults` is a list: begin each fault with a dash, as in `- {kind}:`"
+                                "`faults` is a list: begin each fault with a dash and a space, as in `- {kind}:`"
                             );
                             return Err(de::Error::custom(advice));
                         }

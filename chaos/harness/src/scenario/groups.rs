@@ -234,7 +234,10 @@ impl<'de> Deserialize<'de> for GroupKeys {
                 match text {
                     "hot" => Ok(GroupKeys::Hot),
                     "fresh" => Ok(GroupKeys::Fresh),
-                    _ => Err(E::invalid_value(Unexpected::Str(text), &self)),
+                    _ => text
+                        .parse()
+                        .map(GroupKeys::Count)
+                        .map_err(|_| E::invalid_value(Unexpected::Str(text), &self)),
                 }
             }
 

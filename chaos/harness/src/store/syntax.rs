@@ -55,10 +55,15 @@ impl Store {
                 copy: None,
             }));
         }
-        if let Some((scheme, _)) = word
+        if let Some((scheme, rest)) = word
             .split_once("://")
             .filter(|(scheme, _)| Store::names().contains(scheme))
         {
+            if rest.starts_with('?') {
+                return Err(format!(
+                    "write `{scheme}`, and give its size with `--nodes N` and its settings with `--with NAME=VALUE`"
+                ));
+            }
             return Err(format!(
                 "`chaos` starts the nodes itself, and takes no address: write `{scheme}`. For a cluster that is already running, add \
                  `--on FILE`; see chaos/docs/external-clusters.md"

@@ -86,7 +86,7 @@ impl Within {
     }
 }
 
-const RATE_FORM: &str = "operations a second such as 400/s";
+const RATE_FORM: &str = "a rate with its unit, such as 400/s";
 const SHARE_FORM: &str = "a percentage from 0% to 100%";
 const JUMP_FORM: &str = "a duration such as 5s for forward, or -5s for back";
 const DRIFT_FORM: &str = "a percentage such as 20% for faster, or -20% for slower";
@@ -317,6 +317,7 @@ impl<'de> Deserialize<'de> for Within {
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Within, E> {
                 match Within::WORDS.iter().find(|(_, word)| *word == text) {
                     Some((within, _)) => Ok(*within),
+                    None if ["true", "false"].contains(&text) => self.visit_bool(text == "true"),
                     None => text.parse().map(Within::By).map_err(E::custom),
                 }
             }

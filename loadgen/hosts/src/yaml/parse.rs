@@ -27,7 +27,12 @@ pub fn read_yaml<T, E>(path: &Path, parse: impl Fn(&str) -> Result<T, E>) -> io:
 
 /// Parses YAML of any type. Only its syntax and types are checked.
 pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    let mut text = Cow::Borrowed(text);
+    // A final `---` begins no document that matters.
+    let body = text
+        .trim_end()
+        .strip_suffix("---")
+        .filter(|body| body.ends_with('\n'));
+    let mut text = Cow::Borrowed(body.unwrap_or(text));
     loop {
         let error = match parse_file(&text) {
             Ok(parsed) => return Ok(parsed),
@@ -170,7 +175,13 @@ fn problem(error: &YamlError, text: &str, error_of: ErrorOf<'_>) -> Problem {
                 Some(end) => message[..end].trim_end_matches([' ', ':', ',']).to_owned(),
                 None => message,
             };
-            Problem::error(location, message)
+            let is_about_colon = message.contains("mapping values are not allowed");
+            let advice =
+                "put a text with `: ` in quotes; if this line is a field, indent it like its neighbours";
+            Problem {
+                notes: Vec::from_iter(is_about_colon.then(|| advice.to_owned())),
+                ..Problem::error(location, message)
+            }
         }
     }
 }

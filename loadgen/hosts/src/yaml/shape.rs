@@ -140,6 +140,7 @@ fn list(value: Option<&Value>) -> Advice {
         word => word.to_owned(),
     };
     let entries = match value.and_then(Value::text) {
+        Some(text) if needs_shell(text) => format!("sh, -c, '{}'", text.replace('\'', "''")),
         Some(text) if text.contains(", ") || !text.contains(' ') => {
             Vec::from_iter(text.split(',').map(entry)).join(", ")
         }
@@ -158,6 +159,18 @@ fn list(value: Option<&Value>) -> Advice {
     };
     let note = format!("write [{entries}], or each entry on a line of its own after `- `");
     (LIST.to_owned(), vec![note])
+}
+
+/// Whether a text is a command that sets a variable, or has a pipe or a redirection.
+fn needs_shell(text: &str) -> bool {
+    let is_variable = |name: &str| name.chars().all(|c| c.is_ascii_uppercase() || c == '_');
+    let sets_variable = text
+        .split_once('=')
+        .is_some_and(|(name, rest)| is_variable(name) && rest.contains(' '));
+    sets_variable
+        || [" >", " 2>", " <", " |", " &", "; "]
+            .iter()
+            .any(|sign| text.contains(sign))
 }
 
 /// Asks the type of a field what it allows.
@@ -222,6 +235,9 @@ impl Probe<'_> {
                 ty: "bool" | "boolean",
                 ..
             } => "true or false".to_owned(),
+            YamlError::InvalidScalar { .. } if value.and_then(Value::text).is_some_and(has_unit) => {
+                "a number without a unit".to_owned()
+            }
             YamlError::InvalidScalar { ty: "u8", .. } => format!("a whole number from 0 to {}", u8::MAX),
             YamlError::InvalidScalar { ty: "u16", .. } => format!("a whole number from 0 to {}", u16::MAX),
             YamlError::InvalidScalar { ty, .. } if ty.starts_with('u') => {
@@ -242,6 +258,10 @@ impl Probe<'_> {
         };
         (expected, Vec::new())
     }
+}
+
+fn has_unit(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_digit()) && text.ends_with(char::is_alphabetic)
 }
 
 /// A value in a file.

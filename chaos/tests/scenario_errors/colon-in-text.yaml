@@ -1,0 +1,3 @@
+name: a
+about: kill: the leader
+duration: 20s
