@@ -55,6 +55,8 @@ fn the_top_level_holds_nothing_else() {
         "build.rs",
         "chaos",
         "data",
+        // The README has its reader save it.
+        "dqlite.yaml",
         "loadgen",
         // `chaos --help` shows how to create it.
         "my-first.yaml",
