@@ -24,16 +24,16 @@ fn folder() -> tempfile::TempDir {
 #[test]
 fn a_seed_gives_the_same_run_with_any_number_of_threads() {
     let folder = folder();
-    let sweep = |jobs: &str| {
-        let arguments = format!("run --engine sim short.yaml --seed 7 --seeds 6 --jobs {jobs} --json");
+    let sweep = |runs: &str| {
+        let arguments = format!("run --engine sim short.yaml --seed 7 {runs} --json");
         let output = chaos(folder.path(), &arguments);
         assert_eq!(output.status.code(), Some(0), "{output:?}");
         let mut summary: Value = serde_json::from_slice(&output.stdout).unwrap();
         summary.as_object_mut().unwrap().remove("took");
         summary
     };
-    let summary = sweep("1");
-    assert_eq!(summary, sweep("3"));
+    let summary = sweep("--repeat 6 --count-only --jobs 1");
+    assert_eq!(summary, sweep("--seeds 6 --jobs 3"));
     assert_eq!(
         (&summary["seeds"], &summary["outcomes"]["pass"]),
         (&6.into(), &6.into()),
@@ -135,6 +135,8 @@ fn options_that_the_engine_does_not_support_are_rejected_before_any_run() {
     let folder = folder();
     for (arguments, expected) in [
         ("run short.yaml --seeds 5", "--engine sim"),
+        ("run short.yaml --count-only", "--engine sim"),
+        ("run short.yaml --repeat 1001", "at most 1000"),
         ("run short.yaml --engine sim --node-arg=x", "--node-arg"),
         ("run short.yaml --engine sim --target etcd", "etcd"),
     ] {

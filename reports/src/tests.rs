@@ -125,7 +125,7 @@ fn rendered(output: Output, folder: &RunFolder) -> String {
             timeline: None,
             ..run
         }),
-        Output::List => crate::cli::list::list(folder.path().parent().unwrap(), false).unwrap(),
+        Output::List => crate::cli::list::list(folder.path().parent().unwrap(), false, None).unwrap(),
         Output::Page => render(&run, &Detail::read(folder, &run)),
         Output::Terminal => summary(&run),
         Output::Csv => format("csv"),

@@ -35,6 +35,7 @@ Exit codes:
   130  interrupted";
 
 #[derive(Debug, Args)]
+#[command(override_usage = "loadgen cleanup [OPTIONS] --target <URL> [RUN]...")]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct CleanupArgs {
     /// Runs whose keys are deleted: their directories, their names, or `latest` [default: the records of `loadgen load`]
@@ -79,7 +80,7 @@ pub(super) fn run(args: &CleanupArgs) -> Result<u8, CommandError> {
             .collect::<Result<_, _>>()?
     };
     let results = block_on(async { until_interrupted(delete(&args.target, loads, args.timeout)).await? })?;
-    edges::streams::print(if args.json {
+    edges::streams::print_wrapped(if args.json {
         let each = results.iter().map(|(prefix, cleaned)| {
             json!({ "key_prefix": prefix, "deleted": cleaned.deleted, "kept": cleaned.kept, "failed": cleaned.failed })
         });

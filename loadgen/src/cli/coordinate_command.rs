@@ -52,6 +52,7 @@ agents runs every n-th operation of the plan. The agents must be able to reach t
 Exit codes are those of `loadgen run`; 5 also if an agent was lost; the record is then partial.";
 
 #[derive(Debug, Args)]
+#[command(override_usage = "loadgen coordinate [OPTIONS] --on <FILE> -- <run ARGUMENTS>...")]
 #[command(after_help = AFTER_HELP)]
 #[command(group(ArgGroup::new("machines").required(true).args(["on", "agents"])))]
 pub(super) struct CoordinateArgs {

@@ -85,7 +85,7 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
     } else {
         result_text(&workload, &verified, took)
     };
-    edges::streams::print(text);
+    edges::streams::print_wrapped(text);
     Ok(if is_whole(&verified) { 0 } else { CORRUPTION })
 }
 

@@ -18,14 +18,14 @@ use crate::threshold::Threshold;
 const EXAMPLES: &str = "\
 Examples:
   # a fresh local cluster
-  loadgen search --target raft:// --slo 'p99<20ms'
+  loadgen search --target raft:// --threshold 'p99<20ms'
   # only writes, to an existing cluster
-  loadgen search --endpoints a:50051,b:50051 --mix put=1 --slo 'p99<20ms'";
+  loadgen search --endpoints a:50051,b:50051 --mix put=1 -t 'p99<20ms'";
 
 const DETAILS: &str = "\
-A rate passes if the store completes 98 % of the planned operations, few operations fail, the backlog does not grow, and each --slo \
+A rate passes if the store completes 98 % of the planned operations, few operations fail, the backlog does not grow, and each --threshold \
 holds over its whole 95 % confidence interval. The highest passing rate is confirmed three times, the failed rate above it once. If \
-the limit of an --slo lies within the interval, even in a longer probe, the rate is undecided: the result is then a range, or a \
+the limit of a threshold lies within the interval, even in a longer probe, the rate is undecided: the result is then a range, or a \
 lower or upper bound.
 
 Exit codes:
@@ -37,13 +37,14 @@ Exit codes:
   130  interrupted; partial results are printed";
 
 #[derive(Debug, Args)]
+#[command(override_usage = "loadgen search [OPTIONS] --target <URL> --threshold <EXPRESSION>")]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{DETAILS}"))]
 pub(super) struct SearchArgs {
     #[command(flatten)]
     probes: ProbeArgs,
     /// Condition that must hold, such as 'p99<20ms' (of the response time) or any threshold such as
     /// 'scheduled:p99.9<1s'; repeatable.
-    #[arg(short = 't', long, visible_alias = "threshold", value_parser = objective, required = true, value_name = "EXPRESSION", help_heading = "Search")]
+    #[arg(short = 't', long = "threshold", alias = "slo", value_parser = objective, required = true, value_name = "EXPRESSION", help_heading = "Search")]
     slo: Vec<Threshold>,
     /// Relative width of the result.
     #[arg(long, value_parser = fraction, default_value = "5%", value_name = "PERCENT", help_heading = "Search")]
@@ -109,7 +110,7 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
     } else {
         text(result, &objectives.join(", "), seed, args.max_probes) + &probed.tally.error_lines()
     };
-    edges::streams::print(text);
+    edges::streams::print_wrapped(text);
     Ok(code)
 }
 

@@ -23,6 +23,7 @@ Examples:
   loadgen sweep --endpoints a:50051,b:50051 --rates 1k,5k";
 
 #[derive(Debug, Args)]
+#[command(override_usage = "loadgen sweep [OPTIONS] --target <URL> --rates <RATES>")]
 #[command(after_help = EXAMPLES)]
 pub(super) struct SweepArgs {
     #[command(flatten)]
@@ -31,14 +32,14 @@ pub(super) struct SweepArgs {
     #[arg(long, value_parser = rates, value_name = "RATES", help_heading = "Sweep")]
     rates: Rates,
     /// Probes per rate; each repetition has a new random order.
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=REPETITIONS_MAX), default_value = "3", value_name = "N", help_heading = "Sweep")]
+    #[arg(long = "repeat", alias = "repetitions", value_parser = clap::value_parser!(u64).range(1..=REPETITIONS_MAX), default_value = "3", value_name = "N", help_heading = "Sweep")]
     repetitions: u64,
     /// Length of each probe.
     #[arg(short, long, value_parser = units::duration, default_value = "10s", value_name = "DURATION", help_heading = "Sweep")]
     duration: Duration,
     /// Condition that a probe must meet to pass, such as 'p99<20ms'; repeatable. Without one, the verdict only tells
     /// whether the store kept up.
-    #[arg(short = 't', long, visible_alias = "threshold", value_parser = objective, value_name = "EXPRESSION", help_heading = "Sweep")]
+    #[arg(short = 't', long = "threshold", alias = "slo", value_parser = objective, value_name = "EXPRESSION", help_heading = "Sweep")]
     slo: Vec<Threshold>,
 }
 
@@ -72,7 +73,7 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     } else {
         text(result, seed, limits.objectives.is_empty()) + &probed.tally.error_lines()
     };
-    edges::streams::print(text);
+    edges::streams::print_wrapped(text);
     Ok(code)
 }
 

@@ -60,7 +60,7 @@ impl SearchConfig {
         let positive = |value: f64| value.is_finite() && value > 0.0;
         let invalid = |what: &str| Err(SearchConfigError(what.into()));
         if self.limits.objectives.is_empty() {
-            return invalid("no objective: add one, such as --slo 'p99<20ms'");
+            return invalid("no objective: add one, such as --threshold 'p99<20ms'");
         }
         if !positive(self.precision) || self.precision > 1.0 {
             return invalid("the precision must be above 0 and at most 100 %");

@@ -168,7 +168,7 @@ async fn a_sweep_with_too_few_operations_for_its_objective_still_gives_a_curve()
 async fn usage_errors_are_descriptive() {
     let to = ["--endpoints", "127.0.0.1:1"];
     for (command, rest, code, words) in [
-        ("search", vec![], 2, vec!["--slo"]),
+        ("search", vec![], 2, vec!["--threshold"]),
         (
             "search",
             vec!["--slo", "p99<20"],

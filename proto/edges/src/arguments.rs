@@ -64,7 +64,7 @@ fn show(error: &clap::Error) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let text = error.to_string();
-    if streams::brief(&text) == text {
+    if streams::fitted(&streams::brief(&text), std::io::stderr()) == text {
         // clap prints the error with colours.
         let _ = error.print();
     } else {

@@ -110,8 +110,13 @@ pub fn coloured(text: &str) -> String {
 }
 
 /// A text in the width of a terminal. Files and pipes get whole lines, in which they can be searched.
-fn fitted(text: &str, stream: impl AsFd) -> String {
+pub(crate) fn fitted(text: &str, stream: impl AsFd) -> String {
     columns_of(stream).map_or_else(|| text.to_owned(), |columns| wrapped(text, columns))
+}
+
+/// The width of standard output, if that is a terminal.
+pub fn columns() -> Option<usize> {
+    columns_of(io::stdout())
 }
 
 #[cfg(feature = "clap")]

@@ -62,14 +62,14 @@ impl ListArgs {
     /// Prints the list.
     pub fn run(&self) -> Result<(), CommandError> {
         Ok(print(for_terminal(
-            &list(&self.root, self.json)?,
+            &list(&self.root, self.json, edges::streams::columns())?,
             Colours::Escaped,
         ))?)
     }
 }
 
-/// The runs in a directory as a table or as JSON.
-pub(crate) fn list(root: &Path, json: bool) -> Result<String, CommandError> {
+/// The runs in a directory as JSON, or as a table for a terminal of this width.
+pub(crate) fn list(root: &Path, json: bool, width: Option<usize>) -> Result<String, CommandError> {
     let (mut rows, notes) = rows(root)?;
     // RFC 3339 times in UTC sort as text. The directory name breaks ties.
     rows.sort_by(|a, b| (&b.started_at, &b.folder).cmp(&(&a.started_at, &a.folder)));
@@ -79,7 +79,7 @@ pub(crate) fn list(root: &Path, json: bool) -> Result<String, CommandError> {
     } else if rows.is_empty() {
         format!("no runs in {}\n", printable(&root.display().to_string()))
     } else {
-        table(&rows)
+        table(&rows, width)
     })
 }
 
@@ -231,15 +231,27 @@ fn serialized_name(value: &impl Serialize) -> Option<String> {
 /// The columns before the latencies. The first `TEXT_COLUMNS` contain text.
 const COLUMNS: [&str; 7] = ["time", "run", "name", "kind", "target", "rate", "ok/s"];
 const TEXT_COLUMNS: usize = 5;
+/// The columns that a narrow terminal does without, in this order. The default name of a run folder has the first two.
+const OPTIONAL_COLUMNS: [&str; 5] = ["time", "name", "kind", "rate", "target"];
 
-fn table(rows: &[Row]) -> String {
+fn table(rows: &[Row], width: Option<usize>) -> String {
     let latencies = statistic::latencies(Output::List).map(|(statistic, _)| statistic.label);
     let head = COLUMNS.into_iter().chain(latencies).chain(["verdict"]);
     let mut cells = vec![head.map(str::to_owned).collect::<Vec<String>>()];
     cells.extend(rows.iter().map(row_cells));
-    let last = cells[0].len() - 1;
-    let lines = format::aligned(&cells, |column| (TEXT_COLUMNS..last).contains(&column));
-    lines.join("\n") + "\n"
+    let mut optional = OPTIONAL_COLUMNS.iter();
+    loop {
+        let is_number = |column: usize| {
+            column + 1 < cells[0].len() && !COLUMNS[..TEXT_COLUMNS].contains(&cells[0][column].as_str())
+        };
+        let lines = format::aligned(&cells, is_number);
+        let is_too_wide = width.is_some_and(|width| lines.iter().any(|line| line.chars().count() > width));
+        let dropped = optional.next().filter(|_| is_too_wide);
+        match dropped.and_then(|name| cells[0].iter().position(|head| head == name)) {
+            Some(column) => cells.iter_mut().for_each(|row| drop(row.remove(column))),
+            None => return lines.join("\n") + "\n",
+        }
+    }
 }
 
 fn row_cells(row: &Row) -> Vec<String> {

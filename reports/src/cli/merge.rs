@@ -43,7 +43,7 @@ pub(super) struct MergeArgs {
     #[arg(required = true, value_name = "SHARDS")]
     shards: Vec<PathBuf>,
     /// Directory of the merged hunt [default: target/runs/hunt-STORE-TIME].
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Print the record, hunt.json, instead of the summary.
     #[arg(long, help_heading = "Output")]

@@ -50,6 +50,7 @@ pub struct CtlArgs {
     /// Addresses of some nodes, separated by commas. Other nodes are found through them.
     #[arg(
         long,
+        visible_alias = "endpoints",
         global = true,
         value_name = "HOST:PORT",
         value_delimiter = ',',

@@ -20,7 +20,7 @@ pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) ->
             Ok(files) => files.into_iter().map(ScenarioSource::File).collect(),
             Err(error) => {
                 return usage_error(format!(
-                    "error: cannot list {}: {error}; name a directory of scenarios",
+                    "error: cannot list {}: {error}; name a directory of scenarios, or search the built-in ones with --filter",
                     folder.display()
                 ));
             }

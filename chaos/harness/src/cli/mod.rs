@@ -40,7 +40,7 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::say;
 use edges::signals::{Copies, watch_for_stop};
-use edges::streams::{self, print as print_stdout};
+use edges::streams::{self, print_wrapped as print_stdout};
 use indicatif::{ProgressBar, ProgressStyle};
 use reports::record::Outcome;
 use reports::with_causes;

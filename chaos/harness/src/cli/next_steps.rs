@@ -56,7 +56,7 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
     let lines = [
         (
             "measure how often it fails again:",
-            command(&["replay", &path, "--times", "5"]),
+            command(&["replay", &path, "--repeat", "5"]),
         ),
         (
             "find the smallest scenario that fails:",
@@ -65,7 +65,9 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
         (nodes, place),
     ];
     let lines = lines.map(|(what, how)| format!("  {what}\n    {how}\n"));
-    format!("next steps\n{}", lines.concat())
+    let deadlines = (finished.verdict().outcome == Outcome::Liveness)
+        .then_some("  if the store is only slow, find the deadline to raise:\n    chaos/docs/deadlines.md\n");
+    format!("next steps\n{}{}", lines.concat(), deadlines.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Inventory>, Strin
     let place = place.map_err(|error| error.to_string())?;
     let given = [
         arguments.on.as_ref().map(|_| RunOption::On),
-        arguments.seeds.map(|_| RunOption::Seeds),
+        arguments.counted_runs().map(|_| RunOption::Seeds),
         arguments.toxiproxy.as_ref().map(|_| RunOption::Toxiproxy),
         arguments.proxy_api.map(|_| RunOption::ProxyApi),
         arguments.node_arguments.first().map(|_| RunOption::NodeArguments),
@@ -67,7 +67,7 @@ mod tests {
         let sweep = parse(&[&junit[..], &["--seeds", "2"]].concat()).unwrap();
         assert_eq!(
             load_place(&sweep).unwrap_err(),
-            "error: --junit and --summary do not support --seeds; use --repeat instead"
+            "error: --junit and --summary do not support --count-only or --seeds; use --repeat alone"
         );
     }
 

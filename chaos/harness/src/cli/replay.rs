@@ -24,7 +24,7 @@ pub(super) struct ReplayArgs {
 
     /// Repeat the run N times and report how often it fails in the same way. The seed stays the same, but the timing
     /// of processes, disks and networks varies.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long = "repeat", alias = "times", value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
 
     /// Run the nodes where this file says [default: where they ran before, after a question or with --trust].
@@ -41,7 +41,7 @@ pub(super) struct ReplayArgs {
     trust: TrustArgs,
 
     /// Directory of the new run [default: target/runs/NAME-replay-TIME].
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 
     /// Print one JSON document per run, and a last one with the number of reproductions.

@@ -20,6 +20,8 @@ use super::store_args::StoreArgs;
 use super::{sweep, usage_error};
 use crate::runner::{Engine, RunOptions};
 
+const RECORDED_RUNS_MAX: u32 = 1000;
+
 const EXAMPLES: &str = "\
 Examples:
   # three nodes of the reference store on this machine
@@ -33,7 +35,7 @@ Examples:
   # the same scenario, larger and longer
   chaos run random-mix --nodes 5 --duration 10m
   # a hundred simulated runs, each with other faults
-  chaos run --engine sim random-mix --seeds 100";
+  chaos run --engine sim random-mix --repeat 100 --count-only";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -62,19 +64,23 @@ pub(super) struct RunArgs {
     /// Run each scenario N times, each time with the next seed.
     ///
     /// Medians have confidence intervals from six runs on.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(help_heading = "Runs")]
     pub(super) repeat: u32,
 
-    /// With `--engine sim`: run N seeds, and record only a run that fails.
+    /// With `--engine sim`: count the verdicts of --repeat, and record only a run that fails.
     ///
-    /// With random faults, up to half of the seeds may be inconclusive.
+    /// The runs use all processors. With random faults, up to half of them may be inconclusive.
+    #[arg(long, group = "counting", help_heading = "Runs")]
+    pub(super) count_only: bool,
+
+    /// The earlier spelling of `--repeat N --count-only`.
     #[arg(long, value_name = "N", conflicts_with = "repeat", value_parser = clap::value_parser!(u64).range(1..))]
-    #[arg(help_heading = "Runs")]
+    #[arg(group = "counting", help_heading = "Runs", hide_short_help = true)]
     pub(super) seeds: Option<u64>,
 
-    /// With `--seeds`: number of threads [default: one per processor].
-    #[arg(long, value_name = "N", requires = "seeds", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    /// With --count-only: number of threads [default: one per processor].
+    #[arg(long, value_name = "N", requires = "counting", value_parser = clap::value_parser!(u32).range(1..=1024))]
     #[arg(help_heading = "Runs", hide_short_help = true)]
     pub(super) jobs: Option<u32>,
 
@@ -120,7 +126,7 @@ pub(super) struct RunArgs {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["gallery", "toxiproxy", "proxy_api", "seeds"],
+        conflicts_with_all = ["gallery", "toxiproxy", "proxy_api", "counting"],
         help_heading = "Nodes"
     )]
     pub(super) on: Option<PathBuf>,
@@ -152,7 +158,7 @@ pub(super) struct RunArgs {
     /// Directory of the run [default: target/runs/NAME-TIME]
     ///
     /// Several runs form a suite: each gets its own subdirectory, next to the index suite.json.
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
     pub(super) out: Option<PathBuf>,
 
     #[command(flatten)]
@@ -168,8 +174,20 @@ pub(super) struct RunArgs {
     pub(super) results: ResultArgs,
 }
 
+impl RunArgs {
+    /// The number of runs of each scenario, if their verdicts are only counted.
+    pub(super) fn counted_runs(&self) -> Option<u64> {
+        self.seeds.or(self.count_only.then_some(self.repeat.into()))
+    }
+}
+
 pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     super::start_logging();
+    if arguments.repeat > RECORDED_RUNS_MAX && !arguments.count_only {
+        return usage_error(format!(
+            "error: --repeat records at most {RECORDED_RUNS_MAX} runs; for more, use --engine sim --count-only, or `chaos hunt`"
+        ));
+    }
     // Checks everything before the first run, so that an error in the last file does not waste the time of the
     // others.
     let (place, store) = match (load_place(&arguments), arguments.store.store()) {
@@ -192,7 +210,7 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     if arguments.gallery {
         return super::exit_code(gallery::run(&arguments));
     }
-    if let Some(seeds) = arguments.seeds {
+    if let Some(seeds) = arguments.counted_runs() {
         return super::exit_code(sweep::run(&arguments, &selected, seeds));
     }
     let name = suite_name(&arguments.scenarios, &selected);

@@ -20,7 +20,7 @@ pub(super) struct ScaleArgs {
     /// Operations per second of all clients together, such as 400 or 2k, instead of the scenario's.
     ///
     /// Groups of clients keep their shares of the rate. A closed loop becomes an open one.
-    #[arg(long, value_name = "RATE", value_parser = rate)]
+    #[arg(short, long, value_name = "RATE", value_parser = rate)]
     rate: Option<Rate>,
 
     /// The version of the generator for scenarios that draw their episodes, instead of their own.

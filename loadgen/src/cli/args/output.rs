@@ -31,7 +31,7 @@ pub(in super::super) struct OutputArgs {
     #[arg(long, default_value = "load", hide_short_help = true)]
     pub(in super::super) name: String,
     /// Directory for the record, new or empty [default: target/runs/NAME-TIME]
-    #[arg(short, long, value_name = "DIR")]
+    #[arg(short, long, alias = "output", value_name = "DIR")]
     pub(in super::super) out: Option<PathBuf>,
     /// Do not record individual operations, which take about 200 bytes each.
     #[arg(long, hide_short_help = true)]

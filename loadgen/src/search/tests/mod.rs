@@ -472,7 +472,7 @@ fn invalid_parameters_are_rejected() {
         change(&mut config);
         config.check().unwrap_err().to_string()
     };
-    assert!(wrong(|c| c.limits.objectives.clear()).contains("--slo"));
+    assert!(wrong(|c| c.limits.objectives.clear()).contains("--threshold"));
     assert!(wrong(|c| c.precision = 0.0).contains("precision"));
     assert!(wrong(|c| c.guess = f64::NAN).contains("above zero"));
     assert!(wrong(|c| c.rate_max = 0.5).contains("lowest rate is above"));

@@ -43,7 +43,7 @@ pub struct Commands<'a> {
     pub examples: &'a [&'a str],
     /// Valid arguments that would take long. They are only run with a value that has to be refused.
     pub slow_examples: &'a [&'a str],
-    /// The values named `FILE` that are written, such as `export --output`. All others are read.
+    /// The values named `FILE` that are written, such as `export --out`. All others are read.
     pub outputs: &'a [&'a str],
     /// The directories that need not exist.
     pub optional_directories: &'a [&'a str],
@@ -381,7 +381,7 @@ fn lines(content: &[u8]) -> Option<usize> {
     str::from_utf8(content).ok().map(|text| text.lines().count())
 }
 
-/// The name of a value, such as `export --output`, or only the command for its last argument.
+/// The name of a value, such as `export --out`, or only the command for its last argument.
 fn name_of(node: &Node, value: &Value) -> String {
     let words: Vec<String> = node.words.iter().chain(&value.flag).cloned().collect();
     words.join(" ")

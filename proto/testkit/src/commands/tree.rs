@@ -32,9 +32,9 @@ pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
             .env("COLUMNS", COLUMNS.to_string())
             .output();
         let help = String::from_utf8(output.expect("the program starts").stdout).expect("the help is text");
-        // clap does not break the usage.
-        let mut lines = help.lines().filter(|line| !line.starts_with("Usage: "));
-        let too_wide = lines.find(|line| line.trim_end().chars().count() > COLUMNS);
+        let too_wide = help
+            .lines()
+            .find(|line| line.trim_end().chars().count() > COLUMNS);
         assert_eq!(too_wide, None, "{words:?} {flag} does not fit a terminal");
         help
     });

@@ -421,6 +421,11 @@ fn load_failed(error: &LoadError) -> ExitCode {
 /// The verdict as text.
 fn format_verdict(verdict: &Verdict) -> String {
     let mut text = String::new();
+    let width = verdict
+        .checks
+        .iter()
+        .map(|check| check.name.len())
+        .fold(13, usize::max);
     for check in &verdict.checks {
         let status = match check.status {
             CheckStatus::Pass => "pass",
@@ -430,17 +435,12 @@ fn format_verdict(verdict: &Verdict) -> String {
             CheckStatus::Skipped => "skipped",
             CheckStatus::NotPromised => "allowed",
         };
-        text += &format!("{status:12} {:14} {}\n", check.name, check.detail);
+        text += &format!("{status:11}  {:width$}  {}\n", check.name, check.detail);
         // The detail of a check of transactions has its whole proof.
         let is_of_keys = check.name != CheckName::Isolation && check.name != CheckName::LostAppends;
         let witness = check.witness.iter().filter(|_| is_of_keys);
         for (invocation, completion) in witness.flat_map(|witness| &witness.operations) {
-            text += &format!(
-                "{:12} {:14}   {}\n",
-                "",
-                "",
-                format_operation(invocation, completion.as_ref())
-            );
+            text += &format_operation(invocation, completion.as_ref());
         }
     }
     text
@@ -450,7 +450,7 @@ fn format_verdict(verdict: &Verdict) -> String {
 fn format_operation(invocation: &Event, completion: Option<&Event>) -> String {
     let json = |event: &Event| serde_json::to_string(event).expect("an event is plain data");
     let completion = completion.map_or(String::from("never ended"), json);
-    format!("{} … {completion}", json(invocation))
+    format!("  {} … {completion}\n", json(invocation))
 }
 
 /// The responses beside the history, if `folder` is a run that has them.

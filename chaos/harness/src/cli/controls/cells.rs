@@ -14,7 +14,7 @@ use crate::store::NodeOptions;
 #[derive(Debug, Args)]
 pub(super) struct PartArgs {
     /// Only these stores of the table, such as raft,etcd.
-    #[arg(long = "store", value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long = "target", alias = "store", value_name = "NAMES", value_delimiter = ',')]
     stores: Vec<String>,
 
     /// Only these built-in scenarios.

@@ -25,7 +25,7 @@ Examples:
   # all cells, with what the table expects
   chaos controls --list
   # as many as start in ten minutes; the same command goes on from there
-  chaos controls --store etcd --budget 10m
+  chaos controls --target etcd --budget 10m
   # those of your own store
   chaos controls --table my-controls.yaml";
 
@@ -37,7 +37,13 @@ pub(super) struct ControlArgs {
     table: PathBuf,
 
     /// Directory of the results. A cell that has one there is compared with the table, and not run.
-    #[arg(long, value_name = "DIR", default_value = "target/controls")]
+    #[arg(
+        short,
+        long,
+        alias = "output",
+        value_name = "DIR",
+        default_value = "target/controls"
+    )]
     out: PathBuf,
 
     /// Start no cell after this time; with 0s, only compare the kept results.

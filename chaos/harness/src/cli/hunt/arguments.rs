@@ -119,7 +119,7 @@ pub(in crate::cli) struct HuntArgs {
     pub(super) node_arguments: Vec<String>,
 
     /// Directory of the hunt [default: target/runs/hunt-STORE-TIME].
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
     pub(super) out: Option<PathBuf>,
 
     /// Print the record, hunt.json, instead of the summary.

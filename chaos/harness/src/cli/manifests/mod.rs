@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use hosts::place::{parse_image, parse_label};
 
 use self::hunt::{HuntJobArgs, RESULTS_IMAGE};
-use super::{print_stdout, usage_error};
+use super::usage_error;
 
 const NAMESPACE: &str = include_str!("namespace.yaml");
 const SERVICE_ACCOUNT: &str = include_str!("service-account.yaml");
@@ -60,7 +60,7 @@ fn parse_user(text: &str) -> Result<String, String> {
 
 pub(super) fn main(arguments: &ManifestArgs) -> ExitCode {
     match manifests(arguments) {
-        Ok(text) => print_stdout(text),
+        Ok(text) => edges::streams::print(text),
         Err(error) => return usage_error(error),
     }
     ExitCode::SUCCESS

@@ -109,7 +109,13 @@ pub(super) struct MutantArgs {
     everywhere: bool,
 
     /// Directory for the results, mutants.json, which `reports index` shows.
-    #[arg(long, value_name = "DIR", default_value = "target/runs/mutants")]
+    #[arg(
+        short,
+        long,
+        alias = "output",
+        value_name = "DIR",
+        default_value = "target/runs/mutants"
+    )]
     out: PathBuf,
 
     /// Also write the results as a Markdown page.

@@ -11,7 +11,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use edges::say;
 
-use super::{EXIT_FAILED, print_stdout, usage_error};
+use super::{EXIT_FAILED, usage_error};
 use crate::scenario::{INCLUDED, Included, Scenario};
 use store::{ClientKind, Draft};
 
@@ -96,7 +96,8 @@ fn write_all(files: &[(String, String)], done: &str) -> ExitCode {
             return ExitCode::from(EXIT_FAILED);
         }
     }
-    print_stdout(done);
+    // Not wrapped: its lines end with commands to copy.
+    edges::streams::print(done);
     ExitCode::SUCCESS
 }
 

@@ -53,7 +53,7 @@ pub(super) struct ShrinkArgs {
     trust: TrustArgs,
 
     /// Directory of the result [default: target/runs/NAME-shrunk-TIME].
-    #[arg(long, value_name = "DIR")]
+    #[arg(short, long, alias = "output", value_name = "DIR")]
     out: Option<PathBuf>,
 
     /// Print the result as one JSON document.

@@ -163,10 +163,8 @@ impl Refusal {
                 NAME_THE_STORE,
             ),
             Refusal::OptionNeeds(option, Engine::Sim) => (
-                format!(
-                    "{option} is not possible with --engine process, which runs one seed after the other (--repeat)"
-                ),
-                "use --engine sim, or leave it out",
+                format!("{option} is not possible with --engine process, which records every run"),
+                "use --engine sim, or --repeat alone",
             ),
             Refusal::OptionNeeds(option, Engine::Process) => (
                 format!("{option} is not possible with --engine sim, which starts no processes"),
@@ -175,7 +173,7 @@ impl Refusal {
             Refusal::ArgumentsForExternal => (no_effect(&RunOption::NodeArguments), LEAVE_OUT),
             Refusal::ResultFilesOfSeeds => (
                 format!("{} do not support {}", RunOption::ResultFiles, RunOption::Seeds),
-                "use --repeat instead",
+                "use --repeat alone",
             ),
             Refusal::NoProxies(store, need, unavailable) => {
                 let (why, advice) = no_proxies(store, unavailable.as_ref());
@@ -327,7 +325,7 @@ impl fmt::Display for RunOption {
     /// The flag of the option.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            RunOption::Seeds => "--seeds",
+            RunOption::Seeds => "--count-only or --seeds",
             RunOption::On => "--on",
             RunOption::Toxiproxy => "--toxiproxy",
             RunOption::ProxyApi => "--proxy-api",
