@@ -1,5 +1,6 @@
 """The reference store against a current etcd, under the load of `loadgen`."""
 
+import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -21,20 +22,22 @@ class Load:
     length: int = 1
 
 
-MANY_KEYS = ("--key-space=1000000",)
-LOADS = [
-    Load("puts", "put"),
-    Load("linearizable reads", "get"),
-    Load("puts, 1,000,000 keys", "put", MANY_KEYS, 12),
-    Load("linearizable reads, 1,000,000 keys", "get", MANY_KEYS),
-    Load("puts of 64 KiB", "put", ("--value-size=64KiB", "--timeout=30s"), 3),
-]
+def loads(many_keys: int) -> list[Load]:
+    many = (f"--key-space={many_keys}",)
+    return [
+        Load("puts", "put"),
+        Load("linearizable reads", "get"),
+        Load(f"puts, {many_keys:,} keys", "put", many, 12),
+        Load(f"linearizable reads, {many_keys:,} keys", "get", many),
+        Load("puts of 64 KiB", "put", ("--value-size=64KiB", "--timeout=30s"), 3),
+    ]
 
-# The figures taken from the summary of a run with one kind of operation.
+
+# The figures taken from the summary of a run with one kind of operation. One with too few operations has no p99.
 MEASURES: dict[str, Callable[[Any, str], float]] = {
     "operations/s": lambda summary, _: summary["load"]["ok_rate"],
-    "p99, ms": lambda summary, operation: summary["load"]["operations"][operation]["service"]["p99"] / 1e6,
-    "servers' CPU, µs/op": lambda summary, _: summary["cpu_us_per_ok"]["servers"],
+    "p99, ms": lambda summary, operation: (summary["load"]["operations"][operation]["service"]["p99"] or math.nan) / 1e6,
+    "servers' CPU, µs/op": lambda summary, _: summary["cpu_us_per_ok"]["servers"] or math.nan,
 }
 
 
@@ -44,7 +47,7 @@ class Stores:
         self.peer = programs.current_etcd()
 
     def rows(self) -> Iterator[Row]:
-        for load in LOADS:
+        for load in loads(self.plan.many_keys):
             name = f"{load.name}, {IN_FLIGHT} in flight"
             done = self.plan.in_turns(name, {store.name: partial(self.trial, store, load) for store in (RAFT, self.peer)})
             for measure, read in MEASURES.items():

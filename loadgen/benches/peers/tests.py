@@ -22,6 +22,10 @@ class Tests(unittest.TestCase):
         cells = Row("load", "measure", "a", [1000, 40_049, 9000], "b", [2000, 10_000, 1000]).cells()
         self.assertEqual([cells[3], cells[6]], ["9,000 (1,000 to 40,000)", "4.00 (0.500 to 9.00)"])
 
+    def test_a_figure_that_one_trial_lacks_has_no_ratio(self) -> None:
+        cells = Row("load", "p99", "a", [1, float("nan")], "b", [2, 2]).cells()
+        self.assertEqual([cells[3], cells[5], cells[6]], ["too few operations", "2.00 (2.00 to 2.00)", "too few operations"])
+
     def test_one_failed_put_of_h2load_is_noticed(self) -> None:
         h2load.check(h2load.RAFT, "put", 200, 0, written(100), written(301))
         self.assertRaises(Failed, h2load.check, h2load.RAFT, "put", 200, 0, written(100), written(300))

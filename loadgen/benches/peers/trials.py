@@ -14,6 +14,7 @@ T = TypeVar("T")
 class Plan:
     trials: int
     seconds: float
+    many_keys: int = 1_000_000
 
     def in_turns(self, load: str, sides: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:
         """The results of each side. The order is A B C, C B A, …, so that a drift of the machine favours none."""
@@ -36,7 +37,7 @@ class Row:
 
     def cells(self) -> list[str]:
         # Each ratio is of two trials of the same round.
-        ratios = [ours / peers for ours, peers in zip(self.ours, self.peers, strict=True)]
+        ratios = [ours / peers if peers else math.nan for ours, peers in zip(self.ours, self.peers, strict=True)]
         return [self.load, self.measure, self.our_name, spread(self.ours), self.peer_name, spread(self.peers), spread(ratios)]
 
 
@@ -48,6 +49,8 @@ def number(value: float) -> str:
 
 
 def spread(values: Sequence[float]) -> str:
+    if any(map(math.isnan, values)):
+        return "too few operations"
     return f"{number(statistics.median(values))} ({number(min(values))} to {number(max(values))})"
 
 
