@@ -13,7 +13,7 @@ use crate::raft::{
 #[derive(Clone, Hash)]
 pub(super) struct TestNode {
     pub(super) core: Core,
-    disk: Recovered,
+    pub(super) disk: Recovered,
     /// Disk requests that a crash would lose.
     pub(super) unsynced: VecDeque<Io>,
     pub(super) applied: Vec<Entry>,

@@ -111,7 +111,11 @@ fn step(cluster: &mut Cluster, rng: &mut Rng, oracle: &mut Oracle, number: u64, 
             reached("transfers");
         }
         1030..1032 if faults == ExtraFaults::Damage => {
-            let healthy = cluster.nodes.values().all(|node| node.core.suspect().is_none());
+            // A crash undoes a recovery that is not on disk, and two recovering nodes of three elect no leader.
+            let healthy = cluster
+                .nodes
+                .values()
+                .all(|node| node.core.suspect().is_none() && node.disk.suspect.is_none());
             if healthy && oracle.cut_off.is_none() {
                 let keep = rng.below(1 + cluster.node(one).core.durable_index() as usize) as u64;
                 cluster.damage(one, keep);
