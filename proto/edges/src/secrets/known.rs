@@ -50,8 +50,9 @@ pub fn remember_options(options: &[String]) {
 pub(super) fn known_in(text: &str) -> Vec<&str> {
     let known = KNOWN.read().unwrap_or_else(PoisonError::into_inner);
     let is_inside = |at: usize, secret: &str, class: fn(char) -> bool| {
+        let (before, after) = (&text[..at], &text[at + secret.len()..]);
         secret.chars().all(class)
-            && (text[..at].ends_with(class) || text[at + secret.len()..].starts_with(class))
+            && ((before.ends_with(class) && !ends_with_escape(before)) || after.starts_with(class))
     };
     let found = known
         .iter()
@@ -60,6 +61,18 @@ pub(super) fn known_in(text: &str) -> Vec<&str> {
         !is_inside(*at, secret, char::is_lowercase) && !is_inside(*at, secret, char::is_numeric)
     });
     whole.map(|(_, secret)| secret).collect()
+}
+
+/// Whether the last letter or digit belongs to an escape sequence of JSON, a URL or a terminal, or to a short option, and not to a word.
+fn ends_with_escape(text: &str) -> bool {
+    match text.as_bytes() {
+        [.., b'\\' | b'-', _]
+        | [.., b'%', _, _]
+        | [.., b'\\', b'x', _, _]
+        | [.., b'\\', b'u', _, _, _, _] => true,
+        [before @ .., b'm'] => before.iter().rfind(|byte| !matches!(byte, b'0'..=b'9' | b';')) == Some(&b'['),
+        _ => false,
+    }
 }
 
 /// A text from a store without the known secrets. Call it before the text is shortened.
@@ -115,6 +128,22 @@ mod tests {
         );
         remember("postgres");
         assert_eq!(mask_known("postgresql.conf: postgres"), "postgresql.conf: ***");
+        remember("480913");
+        assert_eq!(mask_known("mypostgres 1480913"), "mypostgres 1480913");
+        for escape in [
+            r"\n",
+            r"\u003d",
+            r"\u0022",
+            r"\x0a",
+            "%3a",
+            "%20",
+            "\x1b[1;31m",
+            " -p",
+        ] {
+            for secret in ["postgres", "480913"] {
+                assert_eq!(mask_known(&format!("a{escape}{secret}")), format!("a{escape}***"));
+            }
+        }
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, b"up\n\xff first-word\nthird-word").unwrap();
         mask_file(file.path()).unwrap();
