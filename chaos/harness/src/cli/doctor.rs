@@ -26,7 +26,12 @@ const LOG_FILE: &str = "doctor.log";
 #[derive(Debug, Args)]
 pub(super) struct DoctorArgs {
     /// Store file; `chaos new --store NAME` writes one to begin with.
-    file: PathBuf,
+    #[arg(required_unless_present = "target")]
+    file: Option<PathBuf>,
+
+    /// The same as FILE, as the other commands name it.
+    #[arg(long, value_name = "FILE", conflicts_with = "file")]
+    target: Option<PathBuf>,
 
     /// Setting of the store file; may be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
@@ -46,6 +51,11 @@ pub(super) struct DoctorArgs {
 }
 
 impl DoctorArgs {
+    fn file(&self) -> &Path {
+        let file = self.file.as_ref().or(self.target.as_ref());
+        file.expect("clap requires one of them")
+    }
+
     fn size(&self, store: &Store) -> u32 {
         self.nodes.map_or_else(|| store.nearest_size(3), u32::from)
     }
@@ -53,7 +63,7 @@ impl DoctorArgs {
 
 pub(super) fn main(arguments: &DoctorArgs) -> ExitCode {
     super::start_logging();
-    let store = match Store::read(&arguments.file) {
+    let store = match Store::read(arguments.file()) {
         Ok(store) => store,
         Err(error) => return usage_error(format!("error: {error}")),
     };
@@ -139,7 +149,10 @@ impl Printer {
     }
 
     fn finish(&mut self, ended: Result<(), Halt>, arguments: &DoctorArgs, folder: &Path) -> Outcome {
-        let (step, file) = (self.step as u8, printable(&arguments.file.display().to_string()));
+        let (step, file) = (
+            self.step as u8,
+            printable(&arguments.file().display().to_string()),
+        );
         let (outcome, summary) = match ended {
             Ok(()) => {
                 let warnings = match self.warnings {
@@ -206,7 +219,7 @@ fn marked(mut mark: &str, finding: &Finding) -> String {
 fn next_command(arguments: &DoctorArgs) -> String {
     let mut words = vec![super::program()];
     words.extend(["run", "leader-isolated", "--target"].map(str::to_owned));
-    words.push(arguments.file.display().to_string());
+    words.push(arguments.file().display().to_string());
     for (name, value) in &arguments.with {
         words.extend([
             "--with".to_owned(),

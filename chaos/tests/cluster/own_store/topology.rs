@@ -158,7 +158,7 @@ fn the_error_of_a_set_up_is_shown_while_it_is_repeated() {
     let file = Variant::tiny()
         .and("setup: [sh, -c, 'printf needs-%s six; exit 1']")
         .write(scratch.folder.path());
-    let mut child = chaos(&["doctor", &file])
+    let mut child = chaos(&["doctor", "--target", &file])
         .current_dir(scratch.folder.path())
         .stdout(Stdio::piped())
         .spawn()
