@@ -151,9 +151,13 @@ fn after_errors(load: &Load, otherwise: Headline) -> Headline {
     let Some(failures) = failures(load) else {
         return otherwise;
     };
-    let more = match otherwise.tone {
-        Tone::Good => "Latencies cover only the others.",
-        _ => otherwise.reason.as_str(),
+    let more = match (&load.verdict, otherwise.tone) {
+        (_, Tone::Good) => "Latencies cover only the others.".to_owned(),
+        // A store that fails is not cleared by a busy generator.
+        (LoadVerdict::GeneratorBound(why), _) if otherwise.name == "generator-bound" => {
+            format!("The generator was at its limit too: {why}")
+        }
+        _ => otherwise.reason,
     };
     Headline::new(Tone::Bad, "Failures", "failures", format!("{failures}. {more}"))
 }
@@ -277,5 +281,19 @@ mod tests {
             with_writes(0, 2_000).reason,
             "2,000 of 102,000 operations did not succeed (2,000 failed, 0 unknown). Latencies cover only the others."
         );
+    }
+
+    #[test]
+    fn a_busy_generator_does_not_clear_a_store_that_fails() {
+        let reason = |failed| {
+            let load = Load {
+                counts: counts(100, failed),
+                verdict: LoadVerdict::GeneratorBound("it was late".to_owned()),
+                ..Load::default()
+            };
+            load_headline(&load).reason
+        };
+        assert!(reason(0).contains("not the store"));
+        assert!(reason(50).ends_with("unknown). The generator was at its limit too: it was late"));
     }
 }
