@@ -29,7 +29,8 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
                             (badge(tone_class(other.tone()), icon(other.tone()), format::check_status(other.status)))
                             " " (other.headline)
                         }
-                        @if let Some(detail) = other.detail { p { (detail) } }
+                        // A witness replaces the detail.
+                        @if let (Some(detail), None) = (other.detail, other.witness) { p { (detail) } }
                         (finding(other, None))
                         p { a href="#checks" { "All checks" } }
                     }

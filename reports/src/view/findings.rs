@@ -161,8 +161,7 @@ impl<'a> Finding<'a> {
             status: check.status,
             check: &check.name,
             headline,
-            // A witness replaces the detail.
-            detail: (rest.is_some() && check.witness.is_none()).then_some(&check.detail),
+            detail: rest.is_some().then_some(&check.detail),
             lost: None,
             witness: check.witness.as_ref(),
             proofs: &[],
