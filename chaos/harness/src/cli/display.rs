@@ -145,6 +145,8 @@ impl DisplayKind {
     fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, printed: &mut Printed) {
         let text = |rate: f64| {
             let (elapsed, total) = (elapsed.as_secs_f64(), total.as_secs_f64());
+            // A run takes longer than planned if a fault ends late.
+            let total = total.max(elapsed);
             format!("{elapsed:.0}/{total:.0} s, {ok} ok, {}/s", rounded_rate(rate))
         };
         match self {

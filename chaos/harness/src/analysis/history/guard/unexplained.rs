@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use record::format::{count, grouped};
+use record::format::{grouped, plural};
 use record::{Anomaly, AnomalyKind};
 use stores::declared::Adapter;
 use stores::declared::answer::Claim;
@@ -44,11 +44,11 @@ pub(super) fn errors(recorded: &[Operation]) -> Option<String> {
         .map(|(times, words)| format!("{} × `{words}`", grouped(*times)))
         .collect();
     let others: u64 = counted.iter().skip(QUOTED_MAX).map(|(times, _)| times).sum();
-    quoted.extend((others > 0).then(|| count(others, "other")));
+    quoted.extend((others > 0).then(|| plural(others, "other")));
     (total > 0).then(|| {
         format!(
             "{} without a rule, taken as unknown: {}",
-            count(total, "error"),
+            plural(total, "error"),
             quoted.join(", ")
         )
     })
