@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::Text;
 
-/// What `faults: { episodes: 1 }` and `chaos hunt` may draw for the store.
+/// What `faults: { episodes: 2 }` and `chaos hunt` may draw for the store.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Episodes {
