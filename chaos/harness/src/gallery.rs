@@ -79,7 +79,7 @@ const OLD: Problem = Problem {
 };
 /// A stale read in a store that promises linearizable reads.
 const FORBIDDEN_OLD: Problem = Problem {
-    verdict: "violation forbidden(stale-reads) linearizable=violation index_order=violation online=violation?",
+    verdict: "violation forbidden(stale-reads) linearizable=violation index_order=violation online=violation? scans=violation?",
     ..OLD
 };
 /// Two clients have replaced the same value. A store that may return old values has the first check besides the second.
@@ -102,7 +102,8 @@ const TWO_HOLDERS: Problem = Problem {
 };
 /// A loss in a store that promises durability.
 const FORBIDDEN_LOSS: Problem = Problem {
-    verdict: "violation forbidden(lost-writes) lost_writes=violation linearizable=violation index_order=violation?",
+    verdict: "violation forbidden(lost-writes) lost_writes=violation linearizable=violation index_order=violation? \
+              scans=violation? watches=violation?",
     ..LOST
 };
 /// A former primary is not demoted: it returns stale values, and its writes hang.
@@ -441,6 +442,19 @@ mod tests {
             ("unknown", false),
         ] {
             assert_eq!(expected.holds(Some(version)), has_it, "{version}");
+        }
+    }
+
+    #[test]
+    fn a_cell_tells_liveness_from_safety_as_its_runs_do() {
+        for Problem { checks, verdict, .. } in ENTRIES.iter().map(|entry| &entry.problem) {
+            let cell = GalleryCell {
+                check: checks[0].to_string(),
+                found: 1,
+                ..GalleryCell::default()
+            };
+            let is_liveness = cell.verdict() == Some(Outcome::Liveness.name());
+            assert_eq!(is_liveness, verdict.starts_with("liveness"), "{verdict}");
         }
     }
 

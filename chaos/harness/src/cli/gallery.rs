@@ -186,6 +186,8 @@ fn write(gallery: &Gallery, judgements: &[GalleryJudgement], folder: &Path) -> R
 
 fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::io::Result<()> {
     let mut text = String::new();
+    let names = cells.iter().map(|judged| judged.cell.scenario.len());
+    let width = names.max().unwrap_or(0);
     for judged @ JudgedCell { cell, judgement } in cells {
         if arguments.json {
             text += &format!("{}\n", serde_json::to_string(judged)?);
@@ -210,7 +212,7 @@ fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::i
                 format!("{word} in {} of {runs}, {expected}", cell.found)
             }
         };
-        text += &format!("{:<29} {:<19} {result}\n", cell.scenario, cell.check);
+        text += &format!("{:<width$} {:<19} {result}\n", cell.scenario, cell.check);
     }
     if !arguments.json {
         text += &format!("page: {}\n", folder.join(GALLERY_PAGE).display());

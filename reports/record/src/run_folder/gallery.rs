@@ -56,12 +56,21 @@ pub struct GalleryCell {
     pub missing: Option<String>,
 }
 
+/// The checks of the gallery whose problem is one of liveness. A cell does not record the outcome of its runs.
+const LIVENESS_CHECKS: [CheckName; 5] = [
+    CheckName::Converges,
+    CheckName::LockExpiry,
+    CheckName::NoCrashes,
+    CheckName::NodesServe,
+    CheckName::RecoversWithin,
+];
+
 impl GalleryCell {
     /// The verdict of what was found, in lower case; `None` if nothing was.
     pub fn verdict(&self) -> Option<&'static str> {
         (self.found > 0).then_some(match (&self.documented, CheckName::parse(&self.check)) {
             (Some(_), _) => "allowed anomaly",
-            (None, Some(CheckName::Converges | CheckName::RecoversWithin)) => Outcome::Liveness.name(),
+            (None, Some(check)) if LIVENESS_CHECKS.contains(&check) => Outcome::Liveness.name(),
             (None, _) => Outcome::Violation.name(),
         })
     }
