@@ -60,6 +60,22 @@ fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
 }
 
 #[test]
+fn a_mistyped_planted_bug_is_refused_before_a_run() {
+    let scratch = Scratch::new();
+    for (names, advice) in [("M01,m37", "did you mean `M37`?"), ("stale-reads", "MUTANTS.md")] {
+        let mut run = chaos(&["run", "leader-kill", "--engine", "sim", "--out"]);
+        let output = run
+            .arg(scratch.out())
+            .env("WHITEWATER_MUTANT", names)
+            .output()
+            .unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{error}");
+        assert!(error.contains(advice) && !scratch.out().exists(), "{error}");
+    }
+}
+
+#[test]
 fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
     let scratch = Scratch::new();
     let mut hunt = chaos(&["hunt", "--engine", "sim", "--seed", "1", "--jobs", "1", "--out"]);

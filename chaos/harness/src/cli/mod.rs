@@ -200,8 +200,9 @@ fn helper_exit_code(result: std::io::Result<()>) -> ExitCode {
 }
 
 fn dispatch(command: Command) -> ExitCode {
-    // For the simulator. Node processes read the environment themselves.
-    server::simulation::Bug::plant(&server::simulation::Bug::of_environment());
+    if let Err(error) = planted::plant() {
+        return usage_error(format!("error: {error}"));
+    }
     match command {
         // A node sets up its own logging and runtime.
         Command::Node(NodeArgs { node, obey: true }) => server::faults::node(node),

@@ -36,6 +36,8 @@ pub(super) struct RecordedRun {
     pub(super) seed: u64,
     /// The passwords and tokens that come from the user, and not from the run folder.
     pub(super) given_secrets: Vec<String>,
+    /// How to plant the bugs of the run, unless they are planted.
+    pub(super) planting_advice: Option<String>,
     /// What the run found; absent if it was killed before its verdict.
     pub(super) symptom: Option<Symptom>,
 }
@@ -184,6 +186,7 @@ impl RecordedRun {
             place,
             seed: manifest.seed,
             given_secrets: secrets.values(),
+            planting_advice: planted::advice(&manifest.command),
             symptom: verdict.as_ref().map(Symptom::of),
             folder,
         })
@@ -305,13 +308,8 @@ fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolde
 
 /// Warns if the build or its planted bugs differ from the recorded ones: intended after a fix, but surprising otherwise.
 fn warn_about_other_build(manifest: &Manifest) {
-    if let (Some(recorded), _) = planted::split(&manifest.command)
-        && planted::assignment().as_ref() != Some(recorded)
-    {
-        let recorded = reports::printable(recorded);
-        print_stderr(&format!(
-            "note: the run was recorded with {recorded}; set that to plant the same bugs"
-        ));
+    if let Some(advice) = planted::advice(&manifest.command) {
+        print_stderr(&format!("note: {advice}"));
     }
     if let (Some(theirs), Some(ours)) = (&manifest.binary_sha256, own_sha256())
         && *theirs != ours

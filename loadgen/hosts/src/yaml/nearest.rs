@@ -10,7 +10,7 @@ const LIKENESS_MIN: f64 = 0.4;
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = format!("-{}-", word.to_lowercase());
     let likeness = |candidate: &str| {
-        let candidate = format!("-{candidate}-");
+        let candidate = format!("-{}-", candidate.to_lowercase());
         let likeness = strsim::sorensen_dice(&word, &candidate);
         // One wrong letter of two leaves a single pair.
         match strsim::osa_distance(&word, &candidate) {

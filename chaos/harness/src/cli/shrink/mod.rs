@@ -118,6 +118,8 @@ async fn shrink(
         is_part_of_hunt: false,
     };
     let original = describe(&recorded.scenario.scenario);
+    let advice = (recorded.planting_advice.clone())
+        .unwrap_or_else(|| format!("increase --tries above {}, or --budget", arguments.tries));
     let shrunk = shrink_run(recorded, &symptom, &folder, effort, interrupt.clone()).await?;
     match &shrunk {
         Shrinking::Found(smallest) => print_stdout(if arguments.json {
@@ -127,8 +129,7 @@ async fn shrink(
         }),
         Shrinking::NotReproduced { .. } if *interrupt.borrow() => {}
         Shrinking::NotReproduced { .. } => print_stderr(&format!(
-            "the runs did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",
-            arguments.tries
+            "the runs did not reproduce the failure ({symptom}); {advice}"
         )),
     }
     Ok(match shrunk {
