@@ -155,7 +155,7 @@ fn after_errors(load: &Load, otherwise: Headline) -> Headline {
         (_, Tone::Good) => "Latencies cover only the others.".to_owned(),
         // A store that fails is not cleared by a busy generator.
         (LoadVerdict::GeneratorBound(why), _) if otherwise.name == "generator-bound" => {
-            format!("The generator was at its limit too: {why}")
+            format!("Besides, {why}")
         }
         _ => otherwise.reason,
     };
@@ -294,6 +294,6 @@ mod tests {
             load_headline(&load).reason
         };
         assert!(reason(0).contains("not the store"));
-        assert!(reason(50).ends_with("unknown). The generator was at its limit too: it was late"));
+        assert!(reason(50).ends_with("unknown). Besides, it was late"));
     }
 }

@@ -67,8 +67,16 @@ pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
 /// The note that latencies come from the history, and so are service times.
 fn source_note(run: &Run) -> Option<String> {
     let history = run.history.as_ref()?;
+    // A simulated run is complete without that file.
+    let is_complete =
+        run.verdict.is_some() && run.manifest.as_ref().is_some_and(|manifest| !manifest.partial);
+    let start = if is_complete {
+        "The"
+    } else {
+        "load.json is missing: the"
+    };
     Some(format!(
-        "load.json is missing: the numbers come from the {} in history.jsonl. It has no planned start times, so these \
+        "{start} numbers come from the {} in history.jsonl. It has no planned start times, so these \
          are service times, which exclude queueing before the store.{}",
         format::plural(history.events, "event"),
         unmeasured(run).map_or_else(String::new, |what| format!(" They include {what}."))

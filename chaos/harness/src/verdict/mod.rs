@@ -528,11 +528,11 @@ fn online_check(halt: &Halt) -> Check {
         None => "response".to_owned(),
         Some(check) => format!("sample of a node, which violated {check}"),
     };
-    let detail = format!(
-        "{}; the run was stopped {:?} after this {what}",
-        halt.sentence,
-        Duration::from_nanos(halt.frozen.saturating_sub(halt.seen))
-    );
+    let when = match halt.frozen.saturating_sub(halt.seen) {
+        0 => "at".to_owned(),
+        delay => format!("{:?} after", Duration::from_nanos(delay)),
+    };
+    let detail = format!("{}; the run was stopped {when} this {what}", halt.sentence);
     let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
         // A message storm loses no data.
         Some(CheckName::MessageStorm) => CheckStatus::Liveness,
