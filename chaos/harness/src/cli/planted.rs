@@ -8,31 +8,26 @@ const VARIABLE: &str = "WHITEWATER_MUTANT";
 
 /// Plants the bugs for the simulator. Node processes read the environment themselves.
 pub(super) fn plant() -> Result<(), String> {
-    if let Some(names) = std::env::var_os(VARIABLE).filter(|names| !names.is_empty()) {
-        check(&names.to_string_lossy(), &Vec::from_iter(Bug::all().map(Bug::id)))?;
-    }
-    Bug::plant(&Bug::of_environment());
+    let bugs = Bug::try_of_environment()
+        .map_err(|name| unknown_bug(&name, &Vec::from_iter(Bug::all().map(Bug::id))))?;
+    Bug::plant(&bugs);
     Ok(())
 }
 
-fn check(names: &str, known: &[String]) -> Result<(), String> {
+fn unknown_bug(name: &str, known: &[String]) -> String {
     if known.is_empty() {
-        return Err(format!(
+        return format!(
             "{VARIABLE} is set, but this build has no planted bugs; unset it, or run `cargo build -p chaos --features mutants`"
-        ));
+        );
     }
-    let is_unknown = |name: &&str| !name.is_empty() && !known.iter().any(|id| id == name);
-    let Some(name) = names.split(',').find(is_unknown) else {
-        return Ok(());
-    };
     let advice = match nearest(name, known.iter().map(String::as_str)) {
         Some(id) => format!("did you mean `{id}`?"),
         None => "chaos/MUTANTS.md lists them".to_owned(),
     };
-    Err(format!(
+    format!(
         "{VARIABLE}: there is no planted bug `{}`; {advice}",
         printable(name)
-    ))
+    )
 }
 
 /// `WHITEWATER_MUTANT=M01`, if that is set.
@@ -74,7 +69,6 @@ mod tests {
 
     #[test]
     fn a_build_without_planted_bugs_names_the_feature() {
-        assert!(check("M37", &[]).is_err_and(|error| error.contains("--features mutants")));
-        assert_eq!(check("M37,", &["M37".to_owned()]), Ok(()));
+        assert!(unknown_bug("M37", &[]).contains("--features mutants"));
     }
 }
