@@ -93,6 +93,20 @@ fn verdicts_are_explained_in_plain_words() {
 }
 
 #[test]
+fn only_a_simulated_run_is_complete_without_the_results_of_its_load() {
+    let mut run = Run::read(&fixture("partial")).unwrap();
+    run.verdict = Run::read(&fixture("chaos-pass")).unwrap().verdict;
+    run.manifest.as_mut().unwrap().partial = false;
+    assert!(render(&run).contains("load.json is missing"));
+
+    for node in &mut run.manifest.as_mut().unwrap().nodes {
+        node.endpoint = "simulated".to_owned();
+    }
+    let page = render(&run);
+    assert!(page.contains("The numbers come from") && !page.contains("load.json is missing"));
+}
+
+#[test]
 fn an_interrupted_run_has_a_warning_and_partial_data() {
     let page = page("partial");
     for part in [

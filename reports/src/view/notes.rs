@@ -1,6 +1,8 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
-use record::{Check, CheckName, CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
+use record::{
+    Check, CheckName, CheckStatus, LoadVerdict, LoopKind, Manifest, NodeInfo, Outcome, Run, RunKind, format,
+};
 
 use super::{conflicting_leaders, effective, missed_reads, missed_reads_text, stores_nothing};
 
@@ -67,10 +69,9 @@ pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
 /// The note that latencies come from the history, and so are service times.
 fn source_note(run: &Run) -> Option<String> {
     let history = run.history.as_ref()?;
-    // A simulated run is complete without that file.
-    let is_complete =
-        run.verdict.is_some() && run.manifest.as_ref().is_some_and(|manifest| !manifest.partial);
-    let start = if is_complete {
+    // The simulator writes no `load.json`.
+    let mut nodes = run.manifest.iter().flat_map(|manifest| &manifest.nodes);
+    let start = if nodes.any(|node| node.endpoint == NodeInfo::SIMULATED) {
         "The"
     } else {
         "load.json is missing: the"

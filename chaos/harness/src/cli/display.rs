@@ -145,7 +145,7 @@ impl DisplayKind {
     fn progress(&self, elapsed: Duration, total: Duration, ok: u64, rate: f64, printed: &mut Printed) {
         let text = |rate: f64| {
             let (elapsed, total) = (elapsed.as_secs_f64(), total.as_secs_f64());
-            // A run takes longer than planned if a fault ends late.
+            // `total` is the planned duration, which a run may exceed.
             let total = total.max(elapsed);
             format!("{elapsed:.0}/{total:.0} s, {ok} ok, {}/s", rounded_rate(rate))
         };

@@ -232,7 +232,7 @@ pub(crate) fn simulate_and_record(
 pub(crate) fn nodes(scenario: &Scenario) -> Vec<NodeInfo> {
     let node = |id| NodeInfo {
         id,
-        endpoint: "simulated".to_owned(),
+        endpoint: NodeInfo::SIMULATED.to_owned(),
     };
     names(scenario).into_iter().map(node).collect()
 }

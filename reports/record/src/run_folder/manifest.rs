@@ -139,6 +139,12 @@ pub struct NodeInfo {
     pub endpoint: String,
 }
 
+impl NodeInfo {
+    /// The endpoint of every node of a simulated run.
+    #[doc(hidden)]
+    pub const SIMULATED: &str = "simulated";
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
