@@ -198,3 +198,27 @@ fn the_election_timeout_decides_how_long_a_failover_takes() {
         "{short:?}, {long:?}"
     );
 }
+
+#[test]
+fn the_check_of_traffic_names_the_failures_that_only_the_history_has() {
+    let (_, record, _, verdict) = judged(&scenario(&[GROUPS]), testkit::seed_or(1), true);
+    let is_failed_write =
+        |event: &&record::Event| event.kind == EventKind::Fail && event.f == Function::Write;
+    let in_history = record.events.iter().filter(is_failed_write).count() as u64;
+    let counted = record.load.load.counts.failed;
+    assert!(in_history > counted, "{in_history} and {counted}");
+
+    let traffic = verdict
+        .checks
+        .iter()
+        .find(|check| check.name == CheckName::Traffic);
+    let detail = &traffic.unwrap().detail;
+    assert!(
+        detail.contains(&format!("(100 required), {counted} failed")),
+        "{detail}"
+    );
+    assert!(
+        detail.contains("refusals by followers are not counted"),
+        "{detail}"
+    );
+}

@@ -139,12 +139,19 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
         }
         _ => String::new(),
     };
+    // The history has these too, and so does the summary of a simulated run.
+    let left_out = if scenario.workload.groups.is_empty() {
+        "final reads"
+    } else {
+        "final reads and expected refusals by followers"
+    };
     let detail = format!(
-        "{} acknowledged, {} failed, {} unknown, {} not sent{limit}",
-        record::format::count(counts.ok, "operation"),
-        counts.failed,
-        counts.unknown,
-        counts.unsent
+        "{} acknowledged ({} required), {} failed, {} unknown, {} not sent; {left_out} are not counted{limit}",
+        record::format::plural(counts.ok, "operation"),
+        record::format::grouped(required),
+        record::format::grouped(counts.failed),
+        record::format::grouped(counts.unknown),
+        record::format::grouped(counts.unsent)
     );
     CheckName::Traffic.check(CheckStatus::Pass, detail)
 }

@@ -173,7 +173,7 @@ fn recovered(
         return (CheckStatus::Pass, "no fault required a recovery".to_owned());
     };
     let detail = format!(
-        "{}; slowest recovery {} (limit {}), after {}; no progress was required for {} in total; {}",
+        "{}; slowest recovery {} from the first attempt to write (limit {}), after {}; no progress was required for {} in total; {}",
         count(windows.len(), "fault"),
         seconds(took),
         seconds(limit),
