@@ -294,7 +294,8 @@ static=target/$(rustc --print host-tuple)/release
 # What the tests of hosts, containers and pods need.
 prepare_places() {
     needs_namespaces
-    packages etcd-server openssh-server openssh-client podman netavark aardvark-dns crun runc catatonit iproute2 nftables
+    # `netavark` runs `iptables`, although its package does not depend on it.
+    packages etcd-server openssh-server openssh-client podman netavark iptables aardvark-dns crun runc catatonit iproute2 nftables
     install_etcd
     export WHITEWATER_STATIC_ETCD=$tools/etcd/etcd
     build_tests
