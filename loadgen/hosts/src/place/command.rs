@@ -67,6 +67,11 @@ fn incompatibility_advice(code: Option<i32>, stderr: &str) -> Option<String> {
             std::env::consts::ARCH
         ));
     }
+    if stderr.contains("netavark: no such file") {
+        return Some(
+            "check that `iptables` is installed, which Podman runs to set up the network".to_owned(),
+        );
+    }
     let lacks_library = code == Some(127) || stderr.contains("glibc") || stderr.contains("no such file");
     (lacks_library && code != Some(ENGINE_FAILED)).then(|| {
         "this program lacks its C library there; build one that needs none with `.ci/build-static`".to_owned()
@@ -89,6 +94,8 @@ pub(super) fn last_lines_of(printed: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(printed);
     let text = text.rsplit(LOGGED_IN).next().unwrap_or_default();
     let lines = text.lines().map(|line| line.trim().trim_end_matches('.'));
+    // Podman's prefix would be all that the headline of a verdict quotes.
+    let lines = lines.map(|line| line.trim_start_matches("Error: "));
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
     let last = &lines[lines.len().saturating_sub(LINES_QUOTED)..];
     (!last.is_empty()).then(|| printable(&last.join(" | ")))
@@ -127,6 +134,15 @@ mod tests {
         assert!(error(126, "sh: 1: chaos: Permission denied").ends_with("; check the options"));
         let volume = error(125, "Error: statfs /data: no such file or directory");
         assert!(volume.ends_with("; check the options"), "{volume}");
+        let network = error(
+            125,
+            "Error: unable to start container 69bc: netavark: No such file or directory (os error 2)",
+        );
+        assert!(
+            network.starts_with("cannot use db1: unable to start"),
+            "{network}"
+        );
+        assert!(network.contains("`iptables` is installed"), "{network}");
     }
 
     #[test]
