@@ -20,7 +20,8 @@ impl Terminal {
     /// Runs `script` in `folder`, with `words` as `"$@"`. The script has job control only after `set -m`.
     pub fn start(folder: &Path, script: &str, words: &[&str]) -> io::Result<Terminal> {
         let quoted = |word: &&str| format!("'{}'", word.replace('\'', r"'\''"));
-        let shell = ["bash", "-c", script, "bash"];
+        // Tests that run under `nohup` would pass on their ignored SIGHUP.
+        let shell = ["env", "--default-signal=HUP", "bash", "-c", script, "bash"];
         let line: Vec<String> = shell.iter().chain(words).map(quoted).collect();
         let line = format!("stty rows 24 cols 80; exec {}", line.join(" "));
         let screen = folder.join("screen");
