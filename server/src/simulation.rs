@@ -10,8 +10,18 @@ pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};
 /// What no release promises.
 #[doc(hidden)]
 pub mod internal {
+    use super::Bug;
     use crate::replica::{Replica, RequestIds};
     use crate::wal::Wal;
+
+    /// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
+    pub fn bugs_of_environment() -> Result<Vec<Bug>, String> {
+        let names = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
+        let names = names.to_string_lossy();
+        let find = |name: &str| Bug::all().find(|bug| bug.id() == name).ok_or(name.to_owned());
+        let names = names.split(',').filter(|name| !name.is_empty());
+        names.map(find).collect()
+    }
 
     /// Tells a replica how much disk space its log takes. A node does that before each tick.
     pub fn report_log_space<W: RequestIds>(replica: &mut Replica<W>, log: &Wal) {

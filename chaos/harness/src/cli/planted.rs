@@ -3,13 +3,14 @@
 use hosts::yaml::nearest;
 use reports::printable;
 use server::simulation::Bug;
+use server::simulation::internal::bugs_of_environment;
 
 const VARIABLE: &str = "WHITEWATER_MUTANT";
 
 /// Plants the bugs for the simulator. Node processes read the environment themselves.
 pub(super) fn plant() -> Result<(), String> {
-    let bugs = Bug::try_of_environment()
-        .map_err(|name| unknown_bug(&name, &Vec::from_iter(Bug::all().map(Bug::id))))?;
+    let bugs =
+        bugs_of_environment().map_err(|name| unknown_bug(&name, &Vec::from_iter(Bug::all().map(Bug::id))))?;
     Bug::plant(&bugs);
     Ok(())
 }
