@@ -28,7 +28,7 @@ stores:
     with: { wait: 1, appendonly: yes, appendfsync: always }
     except: &redis
       - *synced
-      - scenarios: [disk-stall, episodes, leader-isolated, leader-kill, leader-pauses]
+      - scenarios: [deaf-leader, disk-stall, episodes, leader-isolated, leader-kill, leader-pauses]
         verdicts:
           - pass
           - allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised
@@ -134,8 +134,13 @@ stores:
         verdicts:
           - >-
             inconclusive converges=inconclusive faults_effective=inconclusive lost_writes=inconclusive no_crashes=inconclusive?
-            serves_again=inconclusive traffic=inconclusive
-        reason: The primary is restored together with its member of etcd while no other majority is available. No standby is promoted after that.
+            serves_again=inconclusive traffic=inconclusive linearizable=inconclusive?
+        reason: >-
+          A node is restored together with its member of etcd while no other majority is available. After that no standby is promoted, or one
+          that was no longer synchronous.
+      - scenarios: [two-of-five]
+        verdicts: [pass, liveness recovers_within=liveness serves_clients=liveness traffic=inconclusive]
+        reason: The two killed nodes may be the primary and its only synchronous standby. Patroni promotes no other node.
 
   - target: examples/stores/consul/consul.yaml
     with: { reads: consistent }
