@@ -9,7 +9,7 @@ use loadgen::target::{LocalError, Ports};
 use super::hosts::THIS_MACHINE;
 use super::{DiskError, Exit};
 use crate::agent::AgentError;
-use crate::node::NodeError;
+use crate::node::{NodeError, START_LIMIT};
 use crate::proxy::ProxyError;
 use crate::store::StoreError;
 
@@ -298,6 +298,11 @@ impl ClusterError {
             ClusterError::OnHost { is_crash, .. } => *is_crash,
             _ => false,
         }
+    }
+
+    /// Whether a node of a store file runs, but was not ready in time.
+    pub(crate) fn is_late_start(&self) -> bool {
+        matches!(self, ClusterError::Crashed { what, .. } | ClusterError::OnHost { what, is_crash: true, .. } if what.contains(START_LIMIT))
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
+use super::restarts::Restarts;
 use super::target::TargetPicker;
 use super::{Fault, InjectedFault, PlannedFault};
 use crate::cluster::ClusterError;
@@ -25,6 +26,7 @@ pub(crate) struct Injector {
     pub(crate) defers_proofs: bool,
     /// The faults whose proof is still to come, by their index in the plan.
     unproven: BTreeSet<usize>,
+    restarts: Restarts,
     target_picker: TargetPicker,
     active: Vec<Active>,
     /// The fault windows, each with the index of its fault in the plan.
@@ -72,6 +74,7 @@ impl Injector {
         Injector {
             defers_proofs: false,
             unproven: BTreeSet::new(),
+            restarts: Restarts::default(),
             target_picker: TargetPicker::new(seed),
             active: Vec::new(),
             windows: Vec::new(),
@@ -180,6 +183,8 @@ impl Injector {
             (result.is_ok() && !was_void && !self.unproven.contains(&plan_index)).then(|| testbed.now());
         if was_void {
             self.active.pop();
+        } else {
+            self.restarts.note_injection(plan_index, &fault.kind, injecting);
         }
         result?;
         Ok(self.windows[window].1.label.clone())
@@ -303,6 +308,9 @@ impl Injector {
     pub(crate) fn collect_proofs(&mut self, testbed: &mut impl Testbed) {
         for proof in testbed.take_proofs() {
             self.unproven.remove(&proof.number);
+            let error = proof.result.as_ref().err();
+            let is_renewed =
+                error.is_some_and(|error| self.renew_wait(testbed, proof.number, error, proof.at));
             let mut windows = self.windows.iter_mut();
             let Some((_, window)) = windows.rfind(|(plan_index, _)| *plan_index == proof.number) else {
                 continue;
@@ -310,6 +318,7 @@ impl Injector {
             window.evidence.extend(proof.evidence);
             // Healing waits for the proof of the injection.
             match (proof.result, window.healing) {
+                _ if is_renewed => {}
                 (Ok(()), None) => window.injected = Some(proof.at),
                 (Ok(()), Some(_)) => window.healed = Some(proof.at),
                 (Err(error), None) => {
@@ -322,6 +331,42 @@ impl Injector {
                 }
             }
         }
+    }
+
+    /// Waits until all proofs have arrived, or the run is to end. Returns whether one was still to come.
+    pub(super) async fn await_proofs(&mut self, testbed: &mut impl Testbed) -> bool {
+        let was_pending = !self.unproven.is_empty();
+        while !self.unproven.is_empty()
+            && testbed
+                .wait_until(testbed.now() + HEAL_POLL_INTERVAL.as_nanos() as Nanos)
+                .await
+        {
+            self.collect_proofs(testbed);
+        }
+        was_pending
+    }
+
+    /// If the error is a late start that another fault explains, waits for the nodes again, in the background. Returns whether it does.
+    fn renew_wait(
+        &mut self,
+        testbed: &mut impl Testbed,
+        plan_index: usize,
+        error: &ClusterError,
+        at: Nanos,
+    ) -> bool {
+        if !error.is_late_start() {
+            return false;
+        }
+        let Some(nodes) = self.restarts.renew(plan_index, at, testbed.now()) else {
+            return false;
+        };
+        testbed.await_starts(plan_index, nodes);
+        self.unproven.insert(plan_index);
+        if let Some((_, window)) = self.windows.iter_mut().rfind(|(index, _)| *index == plan_index) {
+            let what = "the restart took longer than `node.starts_within` while another fault was in force, so that time began again";
+            window.evidence.push(neutral_evidence(what.to_owned()));
+        }
+        true
     }
 
     /// Heals a fault, and returns its label. Returns `None` if the fault is not in force, or if healing takes longer: then it stays
@@ -342,7 +387,12 @@ impl Injector {
         let active = self.active[at].clone();
         let window = active.window;
         self.windows[window].1.healing.get_or_insert(testbed.now());
-        let healed = self.step(testbed, &active, Step::Heal).await;
+        self.restarts
+            .note_healing(plan_index, &active.fault, &active.nodes, testbed.now());
+        let healed = match (self.step(testbed, &active, Step::Heal).await, testbed.now()) {
+            (Err(error), now) if self.renew_wait(testbed, plan_index, &error, now) => Ok(true),
+            (healed, _) => healed,
+        };
         if !matches!(healed, Ok(true)) {
             // The fault is still in force, at least in part.
             return healed.map(|_| None);

@@ -22,6 +22,7 @@ mod obligations;
 mod pacer;
 mod planned;
 mod random;
+mod restarts;
 mod runner;
 mod schedule;
 mod situations;

@@ -139,6 +139,13 @@ impl FaultRunner {
                         (_, Some(_)) if !plan.is_empty() && now < length => wakeup.by(end),
                         (_, Some(_)) => return,
                         (_, None) => {
+                            // The last recovery counts from the end of a restart that went on in the background.
+                            let from = testbed.now();
+                            if self.injector.await_proofs(testbed).await
+                                && let Some(pacer) = &pacer
+                            {
+                                pacer.after(from, testbed.now(), false);
+                            }
                             if let (Some(pacer), Some(obligations)) = (&pacer, &self.obligations) {
                                 pacer.after_all(testbed, obligations).await;
                             }

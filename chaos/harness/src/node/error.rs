@@ -9,6 +9,9 @@ use loadgen::target::{Exit, LocalError};
 
 use crate::store::StoreError;
 
+/// Marks the message about a node of a store file that runs, but is not ready in time. Agents pass that error on as text.
+pub(crate) const START_LIMIT: &str = "(`node.starts_within`)";
+
 /// Why an operation on a node has failed. The public `ClusterError` has variants of the same names, and documents their fields.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NodeError {

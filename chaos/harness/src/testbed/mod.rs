@@ -174,6 +174,11 @@ pub(crate) trait Testbed {
     /// Whether a proof for this fault is still to be [taken](Testbed::take_proofs).
     fn is_proving(&self, number: usize) -> bool;
 
+    /// After a [late start](ClusterError::is_late_start): waits for these nodes again. That ends with a [`Proof`] for this fault.
+    fn await_starts(&mut self, _number: usize, _nodes: &[usize]) {
+        unreachable!("only the processes of a store file start late")
+    }
+
     /// The proofs that are complete.
     fn take_proofs(&mut self) -> Vec<Proof>;
 

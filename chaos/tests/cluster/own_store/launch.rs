@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use reports::record::CheckStatus;
+
 use super::Variant;
 use crate::runs::{Scratch, faults, printed, without_deadlines};
 
@@ -57,6 +59,53 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
         "{evidence:#?}"
     );
     scratch.wait_until_gone();
+}
+
+/// Restarts n2 while n3 is down, and returns the result of `no_crashes`. Each start appends a line to a file named like its node.
+fn restart_while_another_node_is_down(is_ready: &str) -> (CheckStatus, String) {
+    let node = r#"
+node:
+  starts_within: 8s
+  env: { STARTS: '{here}' }
+  command: [sh, -c, 'echo >> "$STARTS/{id}"; exec python3 "$@"', sh,
+    '{here}/store.py', '--id={id}', '--api={api}', '--peer={peer}', '--others={others}', '--data={data}']
+  ready: { after_restart: true, http: { request: GET /status }, command: [sh, -c, 'cd "$STARTS"; IS_READY'] }"#;
+    let scenario = "name: two-down
+duration: 4s
+workload: { rate: 50/s, clients: 4 }
+faults:
+  - kill: { target: n3, at: 1s, for: 2s }
+  - kill: { target: n2, at: 1100ms, for: 200ms }
+";
+    let scratch = Scratch::new();
+    let variant = Variant::tiny()
+        .without("node")
+        .and(&node.replace("IS_READY", is_ready));
+    let file = variant.write(scratch.folder.path());
+    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &["--target", &file]);
+    scratch.wait_until_gone();
+    let mut evidence = faults(&scratch).into_iter().flat_map(|fault| fault.evidence);
+    assert!(
+        evidence.any(|one| one.what.ends_with("that time began again")),
+        "{output:?}"
+    );
+    let mut checks = scratch.verdict().checks.into_iter();
+    let check = checks.find(|check| check.name == "no_crashes");
+    let check = check.unwrap_or_else(|| panic!("{output:?}"));
+    (check.status, check.detail)
+}
+
+#[test]
+fn a_node_may_need_its_peers_to_become_ready() {
+    let (status, detail) = restart_while_another_node_is_down("test $(wc -l < n3) -ge $(wc -l < {id})");
+    assert_eq!(status, CheckStatus::Pass, "{detail}");
+}
+
+#[test]
+fn a_node_that_is_not_ready_after_all_faults_has_failed() {
+    let (status, detail) = restart_while_another_node_is_down("test {id} != n2 || test $(wc -l < n2) = 1");
+    assert_eq!(status, CheckStatus::Liveness, "{detail}");
+    assert!(detail.contains("n2 was not ready within 8s"), "{detail}");
 }
 
 #[test]

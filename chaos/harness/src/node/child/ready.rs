@@ -5,7 +5,7 @@ use nix::sys::signal::Signal;
 use stores::target::{Attempts, Started};
 
 use super::ChildNode;
-use crate::node::{Node, NodeError};
+use crate::node::{Node, NodeError, START_LIMIT};
 use crate::store::{ProbeConnection, Protocol};
 
 impl ChildNode {
@@ -37,7 +37,7 @@ impl ChildNode {
             if !attempts.pause().await {
                 return Err(match missing {
                     Some(why) => self.crashed(
-                        format!("was not ready within {limit:?} (`node.starts_within`): {why}"),
+                        format!("was not ready within {limit:?} {START_LIMIT}: {why}"),
                         None,
                     ),
                     None => NodeError::NotReady {

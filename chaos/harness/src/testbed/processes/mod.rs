@@ -273,6 +273,11 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         self.proofs.is_pending(number)
     }
 
+    fn await_starts(&mut self, number: usize, nodes: &[usize]) {
+        let started = process::await_starts(&self.cluster, nodes, &self.monitor);
+        self.proofs.defer(self.clock, number, started);
+    }
+
     fn take_proofs(&mut self) -> Vec<Proof> {
         self.proofs.take()
     }

@@ -30,6 +30,8 @@ fn together(cluster: &Cluster, tasks: Vec<Task>) -> impl Future<Output = Observe
         } else {
             results = join_all(tasks).await;
         }
+        // A late start may be excused, so it must not hide the crash of another node.
+        results.sort_by_key(|result| result.as_ref().is_err_and(ClusterError::is_late_start));
         let mut observed = (Vec::new(), Ok(()));
         for result in results {
             match result {
@@ -149,20 +151,40 @@ pub(super) async fn start(
             tasks.insert(0, Box::pin(std::future::ready(Err(error))));
             continue;
         }
-        let pid = process.pid().unwrap_or_default();
-        let what = format!("{} restarted as process {pid}", process.name());
-        let (started, monitor) = (process.started(), monitor.clone());
-        tasks.push(Box::pin(async move {
-            if !started.await? {
-                return Ok(neutral_evidence(format!(
-                    "{what}, which ended before it responded"
-                )));
-            }
-            monitor.set_down(node, false);
-            Ok(evidence_of(true, what))
-        }));
+        tasks.push(await_start(cluster, node, monitor));
     }
     together(cluster, tasks)
+}
+
+/// Waits for those of the nodes that have a process, like the future of [`start`].
+pub(super) fn await_starts(
+    cluster: &Cluster,
+    nodes: &[usize],
+    monitor: &Monitor,
+) -> impl Future<Output = Observed> + Send + use<> {
+    let running = nodes
+        .iter()
+        .filter(|node| cluster.nodes()[**node].pid().is_some());
+    together(
+        cluster,
+        running.map(|node| await_start(cluster, *node, monitor)).collect(),
+    )
+}
+
+fn await_start(cluster: &Cluster, node: usize, monitor: &Monitor) -> Task {
+    let process = &cluster.nodes()[node];
+    let pid = process.pid().unwrap_or_default();
+    let what = format!("{} restarted as process {pid}", process.name());
+    let (started, monitor) = (process.started(), monitor.clone());
+    Box::pin(async move {
+        if !started.await? {
+            return Ok(neutral_evidence(format!(
+                "{what}, which ended before it responded"
+            )));
+        }
+        monitor.set_down(node, false);
+        Ok(evidence_of(true, what))
+    })
 }
 
 /// Restarts nodes, and waits until each responds.

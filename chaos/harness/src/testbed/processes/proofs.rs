@@ -47,7 +47,19 @@ impl Proofs {
         if !self.are_deferred {
             return record(rest.await, injection);
         }
-        let number = injection.number;
+        self.defer(clock, injection.number, rest);
+        // Let a task that waits for the node's start release the node's lock first.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    /// Lets the rest of an operation run in the background.
+    pub(super) fn defer(
+        &mut self,
+        clock: RunClock,
+        number: usize,
+        rest: impl Future<Output = Observed> + Send + 'static,
+    ) {
         self.pending.insert(number, Vec::new());
         // Poll once now, so that the operation's first step, such as a signal, does not wait for other tasks.
         let mut rest = Box::pin(rest);
@@ -65,9 +77,6 @@ impl Proofs {
                 result,
             }
         });
-        // Let a task that waits for the node's start release the node's lock first.
-        tokio::task::yield_now().await;
-        Ok(())
     }
 
     /// The targets count as ending until the proof of this injection is taken, if it has one.
