@@ -128,7 +128,7 @@ fn add_observed(results: &mut record::Run, folder: &RunFolder, record: Option<Ru
     }
     let detail = Detail::of_history(results, record.latencies.as_ref(), &record.events);
     if results.load.is_none() {
-        results.history = Some(record.events.into_iter().collect());
+        results.history = Some(record::history_digest(record.events, results.timeline.as_ref()));
     }
     detail
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::{Counts, Interval, Operation, OperationLoad, Percentiles, RecordError};
 use super::{HistoryReader, TornLine};
 use crate::statistics::supported_rank;
-use crate::{ErrorCounts, Event, EventKind, Function, MISMATCH, Nanos};
+use crate::{ErrorCounts, Event, EventKind, Function, MISMATCH, Nanos, Timeline};
 
 /// Length of an interval, unless that gives more than [`INTERVALS_MAX`].
 const INTERVAL: Nanos = 1_000_000_000;
@@ -49,7 +49,15 @@ struct Completed {
 
 impl HistoryDigest {
     /// Reads a history up to its end or the first invalid line.
-    pub fn of(mut reader: HistoryReader) -> Result<HistoryDigest, RecordError> {
+    pub fn of(reader: HistoryReader) -> Result<HistoryDigest, RecordError> {
+        HistoryDigest::read(reader, None)
+    }
+
+    /// Like [`history_digest`], from a file.
+    pub(super) fn read(
+        mut reader: HistoryReader,
+        timeline: Option<&Timeline>,
+    ) -> Result<HistoryDigest, RecordError> {
         let mut collector = Collector::default();
         let mut damaged = None;
         for event in reader.by_ref() {
@@ -64,17 +72,22 @@ impl HistoryDigest {
         Ok(HistoryDigest {
             torn: reader.torn(),
             damaged,
-            ..collector.finish()
+            ..collector.finish(timeline)
         })
     }
 }
 
 impl FromIterator<Event> for HistoryDigest {
     fn from_iter<T: IntoIterator<Item = Event>>(events: T) -> Self {
-        let mut collector = Collector::default();
-        events.into_iter().for_each(|event| collector.event(event));
-        collector.finish()
+        history_digest(events, None)
     }
+}
+
+/// The digest of a run's events. The timeline says when the load has ended: the final reads are no write gap.
+pub fn history_digest(events: impl IntoIterator<Item = Event>, timeline: Option<&Timeline>) -> HistoryDigest {
+    let mut collector = Collector::default();
+    events.into_iter().for_each(|event| collector.event(event));
+    collector.finish(timeline)
 }
 
 #[derive(Default)]
@@ -124,7 +137,7 @@ impl Collector {
         });
     }
 
-    fn finish(mut self) -> HistoryDigest {
+    fn finish(mut self, timeline: Option<&Timeline>) -> HistoryDigest {
         let end = self.end;
         let open = std::mem::take(&mut self.open);
         self.completed
@@ -154,6 +167,7 @@ impl Collector {
             }
         }
         let start = self.completed.iter().map(|e| e.start).min().unwrap_or(0);
+        let final_reads_from = timeline.and_then(|timeline| timeline.final_reads_from);
         HistoryDigest {
             events: self.events,
             start,
@@ -164,7 +178,11 @@ impl Collector {
                 .fold(Counts::default(), |counts, e| add(counts, e.kind)),
             operations,
             intervals: intervals(&self.completed, end),
-            longest_write_gap: longest_write_gap(&self.completed, start, end),
+            longest_write_gap: longest_write_gap(
+                &self.completed,
+                start,
+                final_reads_from.map_or(end, |from| from.min(end)),
+            ),
             torn: None,
             damaged: None,
         }
@@ -228,7 +246,11 @@ fn percentiles(mut values: Vec<Nanos>) -> Percentiles {
 
 /// The longest gap between acknowledged writes, in a load that ran from `start` to `end`.
 fn longest_write_gap(completed: &[Completed], start: Nanos, end: Nanos) -> Option<(Nanos, Nanos)> {
-    let mut acknowledged: Vec<Nanos> = completed.iter().filter(|e| e.wrote).map(|e| e.end).collect();
+    let mut acknowledged: Vec<Nanos> = completed
+        .iter()
+        .filter(|e| e.wrote && e.end <= end)
+        .map(|e| e.end)
+        .collect();
     if acknowledged.is_empty() {
         return None;
     }
@@ -326,6 +348,23 @@ mod tests {
         .into_iter()
         .collect();
         assert_eq!(digest.longest_write_gap, Some((90, 5010)));
+    }
+
+    #[test]
+    fn the_final_reads_are_no_write_gap_but_an_outage_before_them_is() {
+        use EventKind::{Invoke, Ok};
+        let writes = [(Invoke, 0), (Ok, 10), (Invoke, 5000), (Ok, 5010)];
+        let events = writes.map(|(kind, time)| event(1, kind, Function::Write, time));
+        for (from, expected) in [(15, (10, 0)), (500, (490, 10))] {
+            let timeline = Timeline {
+                final_reads_from: Some(from),
+                ..Timeline::default()
+            };
+            assert_eq!(
+                history_digest(events.clone(), Some(&timeline)).longest_write_gap,
+                Some(expected)
+            );
+        }
     }
 
     #[test]

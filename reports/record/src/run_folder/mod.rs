@@ -28,7 +28,7 @@ mod threshold;
 mod transactions;
 
 pub use anomaly::{Anomaly, AnomalyKind, Citation};
-pub use digest::HistoryDigest;
+pub use digest::{HistoryDigest, history_digest};
 pub use error::{RecordError, io_error};
 pub use folder::{
     DEFAULT_RUNS_ROOT, HISTORY_FILE, LATENCY_FILE, LOAD_FILE, MANIFEST_FILE, OBSERVATIONS_FILE, REPORT_FILE,

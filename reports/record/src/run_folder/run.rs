@@ -45,7 +45,7 @@ impl Run {
         if run.load.is_none()
             && let Some(reader) = folder.history_reader()?
         {
-            run.history = Some(HistoryDigest::of(reader)?);
+            run.history = Some(HistoryDigest::read(reader, run.timeline.as_ref())?);
         }
         Ok(run)
     }
