@@ -50,6 +50,17 @@ pub(crate) fn is_any_planted() -> bool {
     false
 }
 
+impl bug::Bug {
+    /// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
+    pub(crate) fn try_of_environment() -> Result<Vec<Self>, String> {
+        let names = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
+        let names = names.to_string_lossy();
+        let find = |name: &str| Self::all().find(|bug| bug.id() == name).ok_or(name.to_owned());
+        let names = names.split(',').filter(|name| !name.is_empty());
+        names.map(find).collect()
+    }
+}
+
 #[cfg(feature = "mutants")]
 pub use planted::*;
 
@@ -528,7 +539,7 @@ pub(crate) mod bug {
         /// # Panics
         /// If there is no such bug, because the run would be mistaken for one with it.
         pub fn of_environment() -> Vec<Bug> {
-            crate::simulation::internal::bugs_of_environment().expect("WHITEWATER_MUTANT names planted bugs")
+            Bug::try_of_environment().expect("WHITEWATER_MUTANT names planted bugs")
         }
 
         /// Plants exactly these bugs in the whole process.

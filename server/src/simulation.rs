@@ -16,11 +16,7 @@ pub mod internal {
 
     /// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
     pub fn bugs_of_environment() -> Result<Vec<Bug>, String> {
-        let names = std::env::var_os("WHITEWATER_MUTANT").unwrap_or_default();
-        let names = names.to_string_lossy();
-        let find = |name: &str| Bug::all().find(|bug| bug.id() == name).ok_or(name.to_owned());
-        let names = names.split(',').filter(|name| !name.is_empty());
-        names.map(find).collect()
+        Bug::try_of_environment()
     }
 
     /// Tells a replica how much disk space its log takes. A node does that before each tick.

@@ -148,7 +148,7 @@ pub async fn run(
     #[cfg(feature = "mutants")]
     {
         use crate::mutants::bug::Bug;
-        let mut bugs = crate::simulation::internal::bugs_of_environment().map_err(|name| {
+        let mut bugs = Bug::try_of_environment().map_err(|name| {
             NodeError::Usage(format!(
                 "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/MUTANTS.md lists them",
                 name.escape_debug()
