@@ -28,7 +28,10 @@ stores:
     with: { wait: 1, appendonly: yes, appendfsync: always }
     except: &redis
       - *synced
-      - scenarios: [deaf-leader, disk-stall, episodes, leader-isolated, leader-kill, leader-pauses]
+      - scenarios: [deaf-leader]
+        verdicts: [pass, allowed-anomaly allowed(not-linearizable) linearizable=not-promised]
+        reason: An old primary serves reads until a Sentinel demotes it.
+      - scenarios: [disk-stall, episodes, leader-isolated, leader-kill, leader-pauses]
         verdicts:
           - pass
           - allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised
