@@ -268,7 +268,7 @@ async fn confirm(
             .await?;
         let rejected = rule.decide(rate) == Some(false) || (rate.runs > 0 && rate.shown == 0);
         if rejected && !accepted.is_empty() {
-            trials.print_line(&format!("  not reproduced again, in {rate}"));
+            trials.print_line(&format!("  rejected, reproduced in {rate}"));
             continue;
         }
         let left = final_runs.saturating_sub(rate.runs);
@@ -289,14 +289,14 @@ async fn try_scenario(
     accepted: &mut Vec<Candidate>,
 ) -> Result<Answer, Box<dyn Error>> {
     let (rate, example) = trials.measure(&scenario, tries, Some(rule), until).await?;
-    let (answer, word) = match rule.decide(rate) {
-        Some(true) => (Answer::Yes, "reproduced"),
-        Some(false) => (Answer::No, "not reproduced"),
+    let (answer, result) = match rule.decide(rate) {
+        Some(true) => (Answer::Yes, format!("kept, reproduced in {rate}")),
+        Some(false) => (Answer::No, format!("rejected, reproduced in {rate}")),
         None if trials.is_out_of_time(until) => return Ok(Answer::Stop),
         // Runs that fail with an error decide nothing.
-        None => (Answer::No, "no valid run"),
+        None => (Answer::No, "rejected, too few valid runs".to_owned()),
     };
-    trials.print_line(&format!("{}: {word}, in {rate}", describe(&scenario)));
+    trials.print_line(&format!("{}: {result}", describe(&scenario)));
     if answer == Answer::Yes {
         accepted.push(Candidate { scenario, example });
     }
