@@ -138,19 +138,7 @@ impl FaultRunner {
                         (_, Some(episodes)) if !episodes.is_over() => {}
                         (_, Some(_)) if !plan.is_empty() && now < length => wakeup.by(end),
                         (_, Some(_)) => return,
-                        (_, None) => {
-                            // The last recovery counts from the end of a restart that went on in the background.
-                            let from = testbed.now();
-                            if self.injector.await_proofs(testbed).await
-                                && let Some(pacer) = &pacer
-                            {
-                                pacer.after(from, testbed.now(), false);
-                            }
-                            if let (Some(pacer), Some(obligations)) = (&pacer, &self.obligations) {
-                                pacer.after_all(testbed, obligations).await;
-                            }
-                            return;
-                        }
+                        (_, None) => return self.await_last_recovery(testbed).await,
                     }
                     assert!(wakeup.at < Nanos::MAX, "every wait of an episode has a deadline");
                     if !testbed.wait_for(&wakeup.awaited, wakeup.at).await {
@@ -214,6 +202,19 @@ impl FaultRunner {
             let why = condition_never_held(&plan[number]);
             self.injector
                 .give_up(testbed.now(), number, &plan[number], None, why);
+        }
+    }
+
+    /// Waits for the recovery from the last fault. It counts from the end of a restart that went on in the background.
+    async fn await_last_recovery(&mut self, testbed: &mut impl Testbed) {
+        let from = testbed.now();
+        let was_restarting = self.injector.await_proofs(testbed).await;
+        let Some(pacer) = &self.pacer else { return };
+        if was_restarting {
+            pacer.after(from, testbed.now(), false);
+        }
+        if let Some(obligations) = &self.obligations {
+            pacer.after_all(testbed, obligations).await;
         }
     }
 
