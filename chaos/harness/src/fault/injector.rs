@@ -327,7 +327,7 @@ impl Injector {
                 }
                 (Err(error), Some(_)) => {
                     let doing = format!("could not be healed: {}", window.label);
-                    testbed.errors().add(&error, &doing);
+                    testbed.errors().add_at(proof.at, &error, &doing);
                 }
             }
         }
@@ -388,7 +388,7 @@ impl Injector {
         let window = active.window;
         self.windows[window].1.healing.get_or_insert(testbed.now());
         self.restarts
-            .note_healing(plan_index, &active.fault, &active.nodes, testbed.now());
+            .note_healing(plan_index, &active.nodes, testbed.now());
         let healed = match (self.step(testbed, &active, Step::Heal).await, testbed.now()) {
             (Err(error), now) if self.renew_wait(testbed, plan_index, &error, now) => Ok(true),
             (healed, _) => healed,

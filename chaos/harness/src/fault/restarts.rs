@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use record::Nanos;
 
-use super::{Data, Fault};
+use super::Fault;
 
 /// The waits for the nodes of faults that are being healed.
 #[derive(Default)]
@@ -27,11 +27,8 @@ impl Restarts {
     }
 
     /// The healing of a fault begins. From now on it excuses no other start, even if the healing fails or is repeated.
-    pub(super) fn note_healing(&mut self, number: usize, fault: &Fault, nodes: &[usize], now: Nanos) {
-        // The repair of damaged files has steps after the restart, so it cannot end in the background.
-        if fault.node_effects().data != Data::Damaged {
-            self.waits.insert(number, (now, nodes.to_vec()));
-        }
+    pub(super) fn note_healing(&mut self, number: usize, nodes: &[usize], now: Nanos) {
+        self.waits.insert(number, (now, nodes.to_vec()));
         self.obstacles
             .entry(number)
             .and_modify(|period| period.end = period.end.min(now));
@@ -71,12 +68,12 @@ mod tests {
             restarts.note_injection(0, kill, 1);
             restarts.note_injection(1, second, 2);
             let expected = is_obstacle.then_some(&[0][..]);
-            restarts.note_healing(0, kill, &[0], 3);
+            restarts.note_healing(0, &[0], 3);
             assert_eq!(restarts.renew(0, 63, 63), expected, "{other}");
-            restarts.note_healing(1, second, &[1], 122);
+            restarts.note_healing(1, &[1], 122);
             assert_eq!(restarts.renew(0, 123, 123), expected, "{other}");
             // Neither a repeated healing counts, nor a fault after the wait.
-            restarts.note_healing(1, second, &[1], 150);
+            restarts.note_healing(1, &[1], 150);
             restarts.note_injection(2, second, 185);
             assert_eq!(restarts.renew(0, 183, 190), None, "{other}");
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use loadgen::RunClock;
 use record::{Nanos, format};
@@ -54,6 +55,8 @@ pub(crate) struct RunErrors {
     pub(crate) waits_for_starts: Vec<Range<Nanos>>,
     /// The run's clock, set when the load begins.
     pub(crate) clock: Option<RunClock>,
+    /// How long a node of this store may take to start, set with the clock.
+    pub(crate) start_limit: Duration,
     /// Exits and failed starts that a fault may have caused.
     pub(crate) exits: Vec<(Cause, String)>,
     /// The nodes that had no process at the end of the run.
@@ -118,32 +121,44 @@ impl RunErrors {
 
     /// Records an error, and what was being done. `doing` is empty if the error says it all.
     pub(crate) fn add(&mut self, error: &ClusterError, doing: &str) {
-        if !self.add_outage(error) {
+        self.add_at(self.now(), error, doing);
+    }
+
+    /// Like [`add`](RunErrors::add), for an error that occurred earlier, in the background.
+    pub(crate) fn add_at(&mut self, at: Nanos, error: &ClusterError, doing: &str) {
+        if !self.add_outage(at, error) {
             self.outage_errors.push(sentence(error, doing));
         }
     }
 
     /// Like [`add`](RunErrors::add), for an error that kept no node from serving, unless the node has crashed.
     pub(crate) fn add_tool_error(&mut self, error: &ClusterError, doing: &str) {
-        if !self.add_outage(error) {
+        if !self.add_outage(self.now(), error) {
             self.tool_errors.push(sentence(error, doing));
         }
     }
 
+    fn now(&self) -> Nanos {
+        self.clock.map_or(0, |clock| clock.now())
+    }
+
     /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
-    fn add_outage(&mut self, error: &ClusterError) -> bool {
+    fn add_outage(&mut self, at: Nanos, error: &ClusterError) -> bool {
         if self.abort.reason().is_some() {
             return !self.since_abort.insert(error.to_string());
         }
-        let outages = match error {
-            ClusterError::NotReady { waited, .. } => {
-                let now = self.clock.map_or(0, |clock| clock.now());
+        let waited = match error {
+            ClusterError::NotReady { waited, .. } => Some(*waited),
+            _ => error.is_late_start().then_some(self.start_limit),
+        };
+        let outages = match waited {
+            Some(waited) => {
                 self.waits_for_starts
-                    .push(now.saturating_sub(waited.as_nanos() as Nanos)..now);
+                    .push(at.saturating_sub(waited.as_nanos() as Nanos)..at);
                 &mut self.late_starts
             }
-            error if error.is_crash() => &mut self.crashes,
-            _ => return false,
+            None if error.is_crash() => &mut self.crashes,
+            None => return false,
         };
         outages.push(error.to_string());
         true
@@ -178,6 +193,7 @@ fn sentence(error: &ClusterError, doing: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::node::START_LIMIT;
 
     #[test]
     fn the_first_reason_to_abort_counts_and_its_cause_is_reported_once() {
@@ -193,6 +209,37 @@ mod tests {
         errors.add(&other, "healing again");
         errors.add_tool_error(&other, "");
         assert_eq!((errors.outage_errors.len(), errors.tool_errors.len()), (1, 0));
+    }
+
+    #[test]
+    fn a_late_start_of_a_store_file_is_no_crash_but_an_exit_is() {
+        let mut errors = RunErrors {
+            start_limit: Duration::from_nanos(60),
+            ..RunErrors::default()
+        };
+        for what in [
+            format!("was not ready within 60ns {START_LIMIT}"),
+            "exited".to_owned(),
+        ] {
+            let host = "db2".to_owned();
+            errors.add_at(
+                100,
+                &ClusterError::OnHost {
+                    host,
+                    what,
+                    is_crash: true,
+                },
+                "",
+            );
+        }
+        assert!(
+            matches!(&errors.late_starts[..], [late] if late.contains("not ready")),
+            "{errors:?}"
+        );
+        assert_eq!(
+            (errors.waits_for_starts.pop(), errors.crashes.len()),
+            (Some(40..100), 1)
+        );
     }
 
     #[test]

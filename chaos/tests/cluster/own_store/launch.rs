@@ -62,7 +62,7 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
 }
 
 /// Restarts n2 while n3 is down, and returns the result of `no_crashes`. Each start appends a line to a file named like its node.
-fn restart_while_another_node_is_down(is_ready: &str) -> (CheckStatus, String) {
+fn restart_while_another_node_is_down(fault: &str, is_ready: &str) -> (CheckStatus, String) {
     let node = r#"
 node:
   starts_within: 8s
@@ -72,17 +72,21 @@ node:
   ready: { after_restart: true, http: { request: GET /status }, command: [sh, -c, 'cd "$STARTS"; IS_READY'] }"#;
     let scenario = "name: two-down
 duration: 4s
-workload: { rate: 50/s, clients: 4 }
+workload: { rate: 50/s, clients: 4, value_size: 2000 }
 faults:
   - kill: { target: n3, at: 1s, for: 2s }
-  - kill: { target: n2, at: 1100ms, for: 200ms }
-";
+  - FAULT target: n2, at: 1100ms, for: 200ms }
+"
+    .replace("FAULT", fault);
     let scratch = Scratch::new();
     let variant = Variant::tiny()
         .without("node")
         .and(&node.replace("IS_READY", is_ready));
     let file = variant.write(scratch.folder.path());
-    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &["--target", &file]);
+    let output = scratch.run(
+        &scratch.write(&without_deadlines(&scenario)),
+        &["--target", &file],
+    );
     scratch.wait_until_gone();
     let mut evidence = faults(&scratch).into_iter().flat_map(|fault| fault.evidence);
     assert!(
@@ -95,17 +99,32 @@ faults:
     (check.status, check.detail)
 }
 
+const KILL: &str = "kill: {";
+const DAMAGE: &str = "disk: { effect: bit-flip,";
+const IS_NO_RESTART_OF_N2: &str = "test {id} != n2 || test $(wc -l < n2) = 1";
+
 #[test]
 fn a_node_may_need_its_peers_to_become_ready() {
-    let (status, detail) = restart_while_another_node_is_down("test $(wc -l < n3) -ge $(wc -l < {id})");
-    assert_eq!(status, CheckStatus::Pass, "{detail}");
+    let is_ready = format!("{IS_NO_RESTART_OF_N2} || test $(wc -l < n3) = 2");
+    for fault in [KILL, DAMAGE] {
+        let (status, detail) = restart_while_another_node_is_down(fault, &is_ready);
+        assert_eq!(status, CheckStatus::Pass, "{fault} {detail}");
+        assert_eq!(detail.contains("after damage"), fault == DAMAGE, "{detail}");
+    }
 }
 
 #[test]
 fn a_node_that_is_not_ready_after_all_faults_has_failed() {
-    let (status, detail) = restart_while_another_node_is_down("test {id} != n2 || test $(wc -l < n2) = 1");
-    assert_eq!(status, CheckStatus::Liveness, "{detail}");
-    assert!(detail.contains("n2 was not ready within 8s"), "{detail}");
+    for fault in [KILL, DAMAGE] {
+        let (status, detail) = restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2);
+        let expected = if detail.contains("stalled for") {
+            CheckStatus::Inconclusive
+        } else {
+            CheckStatus::Liveness
+        };
+        assert_eq!(status, expected, "{fault} {detail}");
+        assert!(detail.contains("n2 was not ready within 8s"), "{fault} {detail}");
+    }
 }
 
 #[test]

@@ -108,22 +108,26 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// Starts the targets on their damaged files, and repairs those that refuse.
+    /// Starts the targets on their damaged files, and repairs those that refuse. An error of one node does not keep the others from
+    /// their repair, so after a late start, nothing is left to do but to wait.
     pub(super) async fn restart_on_damaged_files(&mut self, injection: &mut Injection<'_>) -> Result {
-        process::restart(
+        let restarted = process::restart(
             &mut self.cluster,
             injection.nodes,
             &self.monitor,
             &mut injection.evidence,
         )
-        .await?;
+        .await;
+        let mut errors = Vec::from_iter(restarted.err());
         for &node in injection.nodes {
             let Some(damaged) = self.damaged.get_mut(&node) else {
                 continue;
             };
             damaged.was_started = true;
-            let mut repairs = self.repair(node).await?;
-            if repairs.is_empty() {
+            let mut repairs = Vec::new();
+            if let Err(error) = self.repair(node, &mut repairs).await {
+                errors.push(error);
+            } else if repairs.is_empty() && self.cluster.nodes()[node].pid().is_some() {
                 repairs.push(format!(
                     "{} started on the damaged data",
                     self.cluster.nodes()[node].name()
@@ -131,7 +135,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             }
             repairs.into_iter().for_each(|what| injection.notes(what));
         }
-        Ok(())
+        process::worst(errors)
     }
 
     /// Which nodes may hold damaged data.
@@ -181,16 +185,17 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         self.end_excuses_of_restores();
         self.tend_late_exits().await;
         for node in Vec::from_iter(self.damaged.keys().copied()) {
-            match self.repair(node).await {
-                Ok(repairs) => self.errors.notes.extend(repairs),
-                Err(error) => self.errors.add(&error, "a damaged node could not be repaired"),
+            let mut repairs = Vec::new();
+            if let Err(error) = self.repair(node, &mut repairs).await {
+                self.errors.add(&error, "a damaged node could not be repaired");
             }
+            self.errors.notes.extend(repairs);
         }
     }
 
-    /// If a damaged node has failed, repairs and restarts it until it runs or no repair is left. Returns what has happened, one sentence each.
-    async fn repair(&mut self, node: usize) -> Result<Vec<String>> {
-        let (mut repairs, mut has_restarted) = (Vec::new(), false);
+    /// If a damaged node has failed, repairs and restarts it until it runs or no repair is left. Adds a sentence for each repair.
+    async fn repair(&mut self, node: usize, repairs: &mut Vec<String>) -> Result {
+        let mut has_restarted = false;
         self.note_start(node);
         while let Some(damaged) = self.damaged.get_mut(&node).filter(|damaged| damaged.was_started)
             && let Some(failure) = self.cluster.node_mut(node).excuse.take_failure()
@@ -227,7 +232,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             process::restart(&mut self.cluster, &[node], &self.monitor, &mut Vec::new()).await?;
             self.note_start(node);
         }
-        Ok(repairs)
+        Ok(())
     }
 
     /// A node that has come up may have confirmed writes, even if it has exited since. So it must not get its copy any more.

@@ -109,6 +109,7 @@ impl Processes {
         let (monitor, guard) = Monitor::start(&self.cluster, clock, on_sample);
         (self.clock, self.monitor, self._guard) = (clock, monitor, Some(guard));
         self.errors.clock = Some(clock);
+        self.errors.start_limit = self.cluster.kind().start_timeout();
         let hosts = self.cluster.hosts();
         self.host_monitor = hosts.map(|hosts| HostMonitor::start(hosts, clock));
     }

@@ -30,17 +30,23 @@ fn together(cluster: &Cluster, tasks: Vec<Task>) -> impl Future<Output = Observe
         } else {
             results = join_all(tasks).await;
         }
-        // A late start may be excused, so it must not hide the crash of another node.
-        results.sort_by_key(|result| result.as_ref().is_err_and(ClusterError::is_late_start));
-        let mut observed = (Vec::new(), Ok(()));
+        let (mut evidence, mut errors) = (Vec::new(), Vec::new());
         for result in results {
             match result {
-                Ok(evidence) => observed.0.push(evidence),
-                Err(error) => observed.1 = observed.1.and(Err(error)),
+                Ok(one) => evidence.push(one),
+                Err(error) => errors.push(error),
             }
         }
-        observed
+        (evidence, worst(errors))
     }
+}
+
+/// Of the errors of several nodes, the one to report. A late start may be excused, so it must not hide the crash of another node.
+pub(super) fn worst(errors: Vec<ClusterError>) -> Result {
+    errors
+        .into_iter()
+        .min_by_key(ClusterError::is_late_start)
+        .map_or(Ok(()), Err)
 }
 
 pub(super) fn kill(
