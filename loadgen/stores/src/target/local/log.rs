@@ -49,8 +49,10 @@ const COMPLAINTS: [&str; 18] = [
     "already in use",
     "must be",
 ];
-/// The fields of a JSON line that come first, and those that explain nothing.
-const LEADING_FIELDS: [&str; 5] = ["level", "msg", "message", "error", "err"];
+/// The fields in which a JSON line may have its level. MongoDB's is `s`.
+const LEVEL_FIELDS: [&str; 6] = ["level", "@level", "levelname", "severity", "error_severity", "s"];
+/// The fields that follow the level, and those that explain nothing.
+const LEADING_FIELDS: [&str; 5] = ["msg", "message", "@message", "error", "err"];
 const IGNORED_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
 
 /// What a node or a command has printed, without stack frames and usage texts.
@@ -216,17 +218,32 @@ fn readable(line: &str) -> String {
             .map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
     };
     fields.retain(|name, _| !IGNORED_FIELDS.contains(&name.as_str()));
-    let mut parts: Vec<String> = LEADING_FIELDS
-        .iter()
-        .filter_map(|name| fields.remove(*name))
-        .map(text)
-        .collect();
+    let level = LEVEL_FIELDS.iter().find_map(|name| fields.remove(*name));
+    let mut parts = Vec::from_iter(level.map(|level| level_name(&text(level)).to_owned()));
+    parts.extend(
+        LEADING_FIELDS
+            .iter()
+            .filter_map(|name| fields.remove(*name))
+            .map(text),
+    );
     let others: Vec<String> = fields
         .into_iter()
         .map(|(name, value)| format!("{name}={}", text(value)))
         .collect();
     parts.extend((!others.is_empty()).then(|| others.join(" ")));
     parts.join(": ")
+}
+
+/// The name of a level that is given by its first letter.
+fn level_name(level: &str) -> &str {
+    match level {
+        "F" => "fatal",
+        "E" => "error",
+        "W" => "warning",
+        "I" => "info",
+        "D" | "D1" | "D2" | "D3" | "D4" | "D5" => "debug",
+        name => name,
+    }
 }
 
 /// The severity of a line. The first word that is a log level decides.
@@ -324,6 +341,26 @@ mod tests {
                 let cause = Log::new(&format!("{before}{printed}\n{after}")).cause() + " |";
                 assert!(cause.contains(words) && cause.len() < 600, "{words}: {cause}");
             }
+        }
+    }
+
+    #[test]
+    fn the_level_of_a_json_line_counts_before_its_words() {
+        for (field, quiet, fatal) in [
+            ("s", "I", "F"),
+            ("@level", "info", "fatal"),
+            ("severity", "INFO", "fatal"),
+        ] {
+            let lines = [
+                (quiet, "no error so far"),
+                (fatal, "Invariant failure"),
+                (quiet, "panic is off"),
+            ];
+            let lines = lines.map(|(level, message)| format!(r#"{{"{field}":"{level}","msg":"{message}"}}"#));
+            assert_eq!(
+                Log::worst([("n1", Log::new(&lines.join("\n")))]).unwrap(),
+                "from the log of n1: fatal: Invariant failure"
+            );
         }
     }
 
