@@ -269,7 +269,17 @@ stores:
 
   - target: examples/stores/mongodb/mongodb.yaml
     with: { w: majority, read: linearizable }
-    except: [*synced, *restored-without-indexes, *lasting-connections]
+    except:
+      - *synced
+      - *lasting-connections
+      - scenarios: [old-backup]
+        verdicts:
+          - >-
+            inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive no_crashes=inconclusive?
+            one_leader_per_term=inconclusive? serves_again=inconclusive?
+        reason: >-
+          The restored node has forgotten its vote, and elects a leader that lacks committed writes. A node that has them aborts rather than
+          roll them back. Without indexes, nothing shows what a restore has taken.
 
   - target: examples/stores/pysyncobj/pysyncobj.yaml
     with: { reads: log }
