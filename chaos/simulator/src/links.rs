@@ -75,7 +75,11 @@ impl World {
             let delivery = send(stream, bytes);
             (
                 expected(delivery),
-                format!("a probe of {bytes} bytes {}", outcome(delivery)),
+                format!(
+                    "a probe of {} {}",
+                    record::format::plural(bytes, "byte"),
+                    outcome(delivery)
+                ),
             )
         };
         match symptom {

@@ -141,9 +141,9 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
     };
     // The history has these too, and so does the summary of a simulated run.
     let left_out = if scenario.workload.groups.is_empty() {
-        "final reads"
+        "auxiliary clients and final reads"
     } else {
-        "final reads and expected refusals by followers"
+        "auxiliary clients, final reads and expected refusals by followers"
     };
     let detail = format!(
         "{} acknowledged ({} required), {} failed, {} unknown, {} not sent; {left_out} are not counted{limit}",
