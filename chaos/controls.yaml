@@ -28,6 +28,10 @@ stores:
     with: { wait: 1, appendonly: yes, appendfsync: always }
     except: &redis
       - *synced
+      - &no-checksums
+        scenarios: [bit-flip]
+        verdicts: [pass, inconclusive integrity=inconclusive linearizable=inconclusive]
+        reason: Its append-only file has no checksums, so a restarted primary serves damaged values.
       - scenarios: [deaf-leader]
         verdicts: [pass, allowed-anomaly allowed(not-linearizable) linearizable=not-promised]
         reason: An old primary serves reads until a Sentinel demotes it.
@@ -254,9 +258,7 @@ stores:
           - allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised linearizable_writes=not-promised?
           - allowed-anomaly allowed(stale-reads) linearizable=not-promised
         reason: Replication is asynchronous, so a replica may be promoted without the last writes.
-      - scenarios: [bit-flip]
-        verdicts: [pass, inconclusive integrity=inconclusive linearizable=inconclusive]
-        reason: Its append-only file has no checksums, so a restarted primary serves damaged values.
+      - *no-checksums
       - scenarios: [old-backup]
         verdicts:
           - >-
