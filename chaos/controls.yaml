@@ -258,6 +258,9 @@ stores:
           - allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised linearizable_writes=not-promised?
           - allowed-anomaly allowed(stale-reads) linearizable=not-promised
         reason: Replication is asynchronous, so a replica may be promoted without the last writes.
+      - scenarios: [disk-stall]
+        verdicts: [pass, allowed-anomaly allowed(stale-reads) linearizable=not-promised]
+        reason: The same, when a primary is replaced because its disk stalls.
       - *no-checksums
       - scenarios: [old-backup]
         verdicts:
