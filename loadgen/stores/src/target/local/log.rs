@@ -49,8 +49,10 @@ const COMPLAINTS: [&str; 18] = [
     "already in use",
     "must be",
 ];
-/// The fields in which a JSON line may have its level. MongoDB's is `s`.
-const LEVEL_FIELDS: [&str; 6] = ["level", "@level", "levelname", "severity", "error_severity", "s"];
+/// The fields in which a JSON line may have its level.
+const LEVEL_FIELDS: [&str; 5] = ["level", "@level", "levelname", "severity", "error_severity"];
+/// MongoDB's field for the first letter of the level. Other programs may have anything under that name.
+const LETTER_FIELD: &str = "s";
 /// The fields that follow the level, and those that explain nothing.
 const LEADING_FIELDS: [&str; 5] = ["msg", "message", "@message", "error", "err"];
 const IGNORED_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
@@ -218,8 +220,13 @@ fn readable(line: &str) -> String {
             .map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
     };
     fields.retain(|name, _| !IGNORED_FIELDS.contains(&name.as_str()));
-    let level = LEVEL_FIELDS.iter().find_map(|name| fields.remove(*name));
-    let mut parts = Vec::from_iter(level.map(|level| level_name(&text(level)).to_owned()));
+    let has_letter = fields
+        .get(LETTER_FIELD)
+        .and_then(|value| level_name(value.as_str()?))
+        .is_some();
+    let mut names = LEVEL_FIELDS.into_iter().chain(has_letter.then_some(LETTER_FIELD));
+    let level = names.find_map(|name| fields.remove(name)).map(text);
+    let mut parts = Vec::from_iter(level.map(|level| level_name(&level).map_or(level, str::to_owned)));
     parts.extend(
         LEADING_FIELDS
             .iter()
@@ -235,15 +242,15 @@ fn readable(line: &str) -> String {
 }
 
 /// The name of a level that is given by its first letter.
-fn level_name(level: &str) -> &str {
-    match level {
+fn level_name(level: &str) -> Option<&'static str> {
+    Some(match level {
         "F" => "fatal",
         "E" => "error",
         "W" => "warning",
         "I" => "info",
         "D" | "D1" | "D2" | "D3" | "D4" | "D5" => "debug",
-        name => name,
-    }
+        _ => return None,
+    })
 }
 
 /// The severity of a line. The first word that is a log level decides.
@@ -362,6 +369,11 @@ mod tests {
                 "from the log of n1: fatal: Invariant failure"
             );
         }
+    }
+
+    #[test]
+    fn a_field_that_holds_no_level_keeps_its_name() {
+        assert_eq!(readable(r#"{"s":"shard-7","msg":"moved"}"#), "moved: s=shard-7");
     }
 
     #[test]
