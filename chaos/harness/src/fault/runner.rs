@@ -148,24 +148,8 @@ impl FaultRunner {
                 }
                 Next::Do(action, number) => {
                     let fault = &plan[number];
-                    if let (Some(pacer), Some(obligations)) = (&pacer, &self.obligations) {
-                        if self.injector.last_change() == 0 {
-                            testbed.monitor().events().answers(|answers| answers.learn());
-                        }
-                        let injected_faults = || {
-                            let all = self.injector.injected_faults(&self.faults);
-                            all.map(|(_, injected)| injected)
-                        };
-                        let step = Step {
-                            obligations,
-                            impaired: obligations.excused_nodes(testbed, injected_faults()),
-                            needs_leader: action == FaultAction::Inject && fault.needs_leader(),
-                            expects_election: injected_faults()
-                                .any(|one| one.window.healed.is_none() && !one.fault.hits_running_disk()),
-                        };
-                        if !pacer.before(testbed, step).await {
-                            break;
-                        }
+                    if !self.await_store(testbed, action, fault).await {
+                        break;
                     }
                     if action == FaultAction::Inject
                         && !Injector::has_target(testbed.monitor(), fault)
@@ -203,6 +187,33 @@ impl FaultRunner {
             self.injector
                 .give_up(testbed.now(), number, &plan[number], None, why);
         }
+    }
+
+    /// In a run that waits for its store, waits until that is ready for this action. Returns false if the run is to end.
+    async fn await_store(
+        &self,
+        testbed: &mut impl Testbed,
+        action: FaultAction,
+        fault: &PlannedFault,
+    ) -> bool {
+        let (Some(pacer), Some(obligations)) = (&self.pacer, &self.obligations) else {
+            return true;
+        };
+        if self.injector.last_change() == 0 {
+            testbed.monitor().events().answers(|answers| answers.learn());
+        }
+        let injected_faults = || {
+            let all = self.injector.injected_faults(&self.faults);
+            all.map(|(_, injected)| injected)
+        };
+        let step = Step {
+            obligations,
+            impaired: obligations.excused_nodes(testbed, injected_faults()),
+            needs_leader: action == FaultAction::Inject && fault.needs_leader(),
+            expects_election: injected_faults()
+                .any(|one| one.window.healed.is_none() && !one.fault.hits_running_disk()),
+        };
+        pacer.before(testbed, step).await
     }
 
     /// Waits for the recovery from the last fault. It counts from the end of a restart that went on in the background.
