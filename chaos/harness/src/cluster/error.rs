@@ -300,8 +300,13 @@ impl ClusterError {
         }
     }
 
-    /// Whether a node of a store file runs, but was not ready in time.
+    /// Whether a node runs, but was not ready in time.
     pub(crate) fn is_late_start(&self) -> bool {
+        matches!(self, ClusterError::NotReady { .. }) || self.may_wait_for_peers()
+    }
+
+    /// Whether this is a late start by the `ready` of a store file, which may need other nodes. The probe of a port does not.
+    pub(crate) fn may_wait_for_peers(&self) -> bool {
         matches!(self, ClusterError::Crashed { what, .. } | ClusterError::OnHost { what, is_crash: true, .. } if what.contains(START_LIMIT))
     }
 }

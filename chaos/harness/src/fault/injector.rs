@@ -354,7 +354,7 @@ impl Injector {
         error: &ClusterError,
         at: Nanos,
     ) -> bool {
-        if !error.is_late_start() {
+        if !error.may_wait_for_peers() {
             return false;
         }
         let Some(nodes) = self.restarts.renew(plan_index, at, testbed.now()) else {

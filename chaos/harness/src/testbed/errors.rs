@@ -147,20 +147,15 @@ impl RunErrors {
         if self.abort.reason().is_some() {
             return !self.since_abort.insert(error.to_string());
         }
-        let waited = match error {
-            ClusterError::NotReady { waited, .. } => Some(*waited),
-            _ => error.is_late_start().then_some(self.start_limit),
-        };
-        let outages = match waited {
-            Some(waited) => {
-                self.waits_for_starts
-                    .push(at.saturating_sub(waited.as_nanos() as Nanos)..at);
-                &mut self.late_starts
-            }
-            None if error.is_crash() => &mut self.crashes,
-            None => return false,
-        };
-        outages.push(error.to_string());
+        if error.is_late_start() {
+            self.waits_for_starts
+                .push(at.saturating_sub(self.start_limit.as_nanos() as Nanos)..at);
+            self.late_starts.push(error.to_string());
+        } else if error.is_crash() {
+            self.crashes.push(error.to_string());
+        } else {
+            return false;
+        }
         true
     }
 

@@ -101,6 +101,7 @@ faults:
 
 const KILL: &str = "kill: {";
 const DAMAGE: &str = "disk: { effect: bit-flip,";
+const LATE_START: &str = "node n2 was not ready within 8s";
 const IS_NO_RESTART_OF_N2: &str = "test {id} != n2 || test $(wc -l < n2) = 1";
 
 #[test]
@@ -116,15 +117,25 @@ fn a_node_may_need_its_peers_to_become_ready() {
 #[test]
 fn a_node_that_is_not_ready_after_all_faults_has_failed() {
     for fault in [KILL, DAMAGE] {
-        let (status, detail) = restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2);
-        let expected = if detail.contains("stalled for") {
-            CheckStatus::Inconclusive
-        } else {
-            CheckStatus::Liveness
-        };
-        assert_eq!(status, expected, "{fault} {detail}");
-        assert!(detail.contains("n2 was not ready within 8s"), "{fault} {detail}");
+        let mut runs = (0..5).map(|_| restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2));
+        let (status, detail) = runs
+            .find(|(_, detail)| !detail.contains("stalled for"))
+            .expect("a run that no stall excuses");
+        assert_eq!(status, CheckStatus::Liveness, "{fault} {detail}");
+        assert!(detail.starts_with(LATE_START), "{fault} {detail}");
     }
+}
+
+#[test]
+fn a_stall_of_the_machine_excuses_a_late_start() {
+    // The parent of the command is `chaos`.
+    let is_ready = format!("{IS_NO_RESTART_OF_N2} || (kill -STOP $PPID; sleep 1; kill -CONT $PPID; false)");
+    let (status, detail) = restart_while_another_node_is_down(KILL, &is_ready);
+    assert_eq!(status, CheckStatus::Inconclusive, "{detail}");
+    assert!(
+        detail.starts_with(LATE_START) && detail.contains("stalled for"),
+        "{detail}"
+    );
 }
 
 #[test]

@@ -204,3 +204,34 @@ pub(super) async fn restart(
     evidence.extend(observed);
     result
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::START_LIMIT;
+
+    #[test]
+    fn no_late_start_hides_the_crash_of_another_node() {
+        let errors = vec![
+            ClusterError::NotReady {
+                node: "n1".to_owned(),
+                port: 1,
+                waited: std::time::Duration::ZERO,
+                log: "log".into(),
+            },
+            ClusterError::OnHost {
+                host: "db2".to_owned(),
+                what: format!("was not ready {START_LIMIT}"),
+                is_crash: true,
+            },
+            ClusterError::OutOfMemory {
+                node: "n3".to_owned(),
+            },
+        ];
+        let reported = worst(errors);
+        assert!(
+            matches!(reported, Err(ClusterError::OutOfMemory { .. })),
+            "{reported:?}"
+        );
+    }
+}
