@@ -231,7 +231,7 @@ stores:
       - scenarios: [deaf-leader]
         verdicts: [liveness recovers_within=liveness serves_clients=liveness]
         reason: A leader that can send but not receive is not replaced.
-      - scenarios: [disk-errors, episodes, leader-kill, split-votes, torn-connections]
+      - scenarios: [bridge-and-chain, disk-errors, episodes, leader-kill, split-votes, torn-connections]
         versions: 0.17.5
         verdicts:
           - pass
