@@ -128,8 +128,9 @@ fn a_node_that_is_not_ready_after_all_faults_has_failed() {
 
 #[test]
 fn a_stall_of_the_machine_excuses_a_late_start() {
-    // The parent of the command is `chaos`.
-    let is_ready = format!("{IS_NO_RESTART_OF_N2} || (kill -STOP $PPID; sleep 1; kill -CONT $PPID; false)");
+    // The command runs under a supervisor, whose parent is the run.
+    let stall = "read _ _ _ run _ < /proc/$PPID/stat; kill -STOP $run; sleep 1; kill -CONT $run";
+    let is_ready = format!("{IS_NO_RESTART_OF_N2} || ({stall}; false)");
     let (status, detail) = restart_while_another_node_is_down(KILL, &is_ready);
     assert_eq!(status, CheckStatus::Inconclusive, "{detail}");
     assert!(
