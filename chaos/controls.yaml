@@ -231,7 +231,7 @@ stores:
       - scenarios: [deaf-leader]
         verdicts: [liveness recovers_within=liveness serves_clients=liveness]
         reason: A leader that can send but not receive is not replaced.
-      - scenarios: [bridge-and-chain, disk-errors, episodes, leader-kill, split-votes, torn-connections]
+      - scenarios: [bridge-and-chain, disk-errors, episodes, leader-kill, split-votes, stopped-in-order, torn-connections]
         versions: 0.17.5
         verdicts:
           - pass
@@ -344,3 +344,9 @@ stores:
         reason: >-
           A finding, as in its `power-loss.yaml`. After a graceful stop it does not sync its log, so a power loss takes acknowledged writes.
           The only master may then fail to start on the torn file.
+      - scenarios: [episodes]
+        versions: 2.6.0
+        verdicts: [violation forbidden(not-linearizable) linearizable=violation lost_writes=inconclusive online=violation]
+        reason: >-
+          The dirty read, when the master is killed while its disk stalls. Some keys come back after the power loss, which puts every
+          `absent` in doubt.
