@@ -530,7 +530,7 @@ fn online_check(halt: &Halt) -> Check {
     };
     let when = match halt.frozen.saturating_sub(halt.seen) {
         0 => "at".to_owned(),
-        delay => format!("{:?} after", Duration::from_nanos(delay)),
+        delay => format!("{:.1?} after", Duration::from_nanos(delay)),
     };
     let detail = format!("{}; the run was stopped {when} this {what}", halt.sentence);
     let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
