@@ -99,22 +99,16 @@ pub(crate) fn judge_guarded(
             doubts::acknowledged_while_down(&recorded, context.events, adapter),
         ];
         let doubts: Vec<Doubt> = misread.into_iter().chain(claims).flatten().collect();
-        let mut needed: Vec<&Doubt> = doubts.iter().collect();
-        match (!needed.is_empty()).then(|| without(&needed)) {
+        match (!doubts.is_empty()).then(|| without(&Vec::from_iter(&doubts))) {
             Some(cleared) if !is_violated(&cleared) => {
-                for doubt in doubts.iter().rev() {
-                    let mut others = needed.clone();
-                    others.retain(|other| !std::ptr::eq(*other, doubt));
-                    if !others.is_empty() && !is_violated(&without(&others)) {
-                        needed = others;
-                    }
-                }
-                let sentences: Vec<&str> = needed.iter().map(|doubt| doubt.sentence.as_str()).collect();
-                suspicion = Some(sentences.join(". Also: "));
+                suspicion = Some(needed_doubts(&doubts, |some| !is_violated(&without(some))));
                 withdraw(&mut judged);
             }
             remaining => {
-                judged = remaining.unwrap_or(judged);
+                if let Some(remaining) = remaining {
+                    let whole = std::mem::replace(&mut judged, remaining);
+                    notes.extend(keep_cleared_findings(&whole, &mut judged, &doubts, without));
+                }
                 // Swaps are doubted last, so that a violation which remains has its swaps in its proof.
                 let clears = |swaps: &Doubt| {
                     let with_swaps: Vec<&Doubt> = doubts.iter().chain([swaps]).collect();
@@ -137,7 +131,7 @@ pub(crate) fn judge_guarded(
     let check = match suspicion {
         Some(suspicion) => CheckName::Adapter.check(CheckStatus::Inconclusive, suspicion),
         None => {
-            let detail = ["no finding rests on a doubtful answer".to_owned()]
+            let detail = ["no violation rests on a doubtful answer".to_owned()]
                 .into_iter()
                 .chain(notes.clone());
             CheckName::Adapter.check(CheckStatus::Pass, detail.collect::<Vec<_>>().join("; "))
@@ -151,18 +145,75 @@ pub(crate) fn judge_guarded(
     }
 }
 
+/// The sentences of a set of these doubts that suffices, and of which none can be left out.
+fn needed_doubts(doubts: &[Doubt], suffice: impl Fn(&[&Doubt]) -> bool) -> String {
+    let mut needed: Vec<&Doubt> = doubts.iter().collect();
+    for doubt in doubts.iter().rev() {
+        let mut others = needed.clone();
+        others.retain(|other| !std::ptr::eq(*other, doubt));
+        if !others.is_empty() && suffice(&others) {
+            needed = others;
+        }
+    }
+    let sentences: Vec<&str> = needed.iter().map(|doubt| doubt.sentence.as_str()).collect();
+    sentences.join(". Also: ")
+}
+
+/// A violation remains without the doubted answers. Each other check that fails only with them becomes inconclusive, and keeps what it has
+/// found in the `whole` history. Returns a note that says why, if there is such a check.
+fn keep_cleared_findings(
+    whole: &Judged,
+    remaining: &mut Judged,
+    doubts: &[Doubt],
+    without: impl Fn(&[&Doubt]) -> Judged,
+) -> Option<String> {
+    let fails_in = |judged: &Judged, finding: &Check| {
+        let mut checks = judged.checks.iter();
+        checks.any(|check| {
+            check.name == finding.name && (check.status == finding.status || is_violation(check))
+        })
+    };
+    let findings = whole.checks.iter().filter(|check| is_finding(check));
+    let cleared = Vec::from_iter(findings.filter(|finding| !fails_in(remaining, finding)));
+    if cleared.is_empty() {
+        return None;
+    }
+    for check in &mut remaining.checks {
+        if let Some(finding) = cleared.iter().find(|finding| finding.name == check.name) {
+            *check = withdrawn(finding);
+        }
+    }
+    let why = needed_doubts(doubts, |some| {
+        let judged = without(some);
+        !cleared.iter().any(|finding| fails_in(&judged, finding))
+    });
+    let names = Vec::from_iter(cleared.iter().map(|finding| format!("`{}`", finding.name)));
+    Some(format!(
+        "doubtful answers leave {} inconclusive: {why}",
+        names.join(" and ")
+    ))
+}
+
+fn is_finding(check: &Check) -> bool {
+    matches!(check.status, CheckStatus::Violation | CheckStatus::NotPromised)
+}
+
 /// Turns the violations into inconclusive checks.
 fn withdraw(judged: &mut Judged) {
     judged.anomalies.clear();
-    for check in &mut judged.checks {
-        if matches!(check.status, CheckStatus::Violation | CheckStatus::NotPromised) {
-            check.status = CheckStatus::Inconclusive;
-            check.detail = format!(
-                "{} fails only if the adapter is right: {}",
-                check.name, check.detail
-            );
-        }
+    for check in judged.checks.iter_mut().filter(|check| is_finding(check)) {
+        *check = withdrawn(check);
     }
+}
+
+fn withdrawn(finding: &Check) -> Check {
+    let mut check = finding.clone();
+    check.status = CheckStatus::Inconclusive;
+    check.detail = format!(
+        "{} fails only if the adapter is right: {}",
+        finding.name, finding.detail
+    );
+    check
 }
 
 /// The history in which the operations that these doubts cover have no answer.

@@ -212,6 +212,42 @@ fn refusals_hide_no_other_violation() {
 }
 
 #[test]
+fn another_violation_hides_no_loss_that_is_in_doubt() {
+    let options = Options {
+        final_reads_from: Some(14),
+        ..Options::default()
+    };
+    let checks = |last, trusts_errors| {
+        let comes_back = Script::default().write("a").read(None).read(Some("a"));
+        let stale = comes_back.mismatch("x", "y").write("b").read(Some("a"));
+        let checks = stale.write("c").read(last).judged(trusts_errors, &options).checks;
+        assert_eq!(checks[1].status, CheckStatus::Violation, "{checks:?}");
+        let lost = checks.iter().find(|check| check.name == CheckName::LostWrites);
+        (lost.unwrap().clone(), checks[0].detail.clone())
+    };
+    let ((doubted, why), (trusted, _)) = (checks(None, false), checks(None, true));
+    assert_eq!(
+        (doubted.status, trusted.status),
+        (CheckStatus::Inconclusive, CheckStatus::Violation)
+    );
+    assert_eq!(
+        doubted.detail,
+        format!(
+            "lost_writes fails only if the adapter is right: {}",
+            trusted.detail
+        )
+    );
+    assert!(
+        why.contains("`lost_writes` inconclusive: a key was absent") && !why.contains("Also"),
+        "{why}"
+    );
+
+    let (kept, why) = checks(Some("c"), false);
+    assert_eq!(kept.status, CheckStatus::Pass);
+    assert!(!why.contains("inconclusive"), "{why}");
+}
+
+#[test]
 fn an_error_page_is_doubted_and_a_damaged_value_is_not() {
     let read = |text| Script::default().write("a").read(Some(text));
     read("error: no leader")
