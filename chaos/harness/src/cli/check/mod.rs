@@ -435,7 +435,7 @@ fn format_verdict(verdict: &Verdict) -> String {
             CheckStatus::Skipped => "skipped",
             CheckStatus::NotPromised => "allowed",
         };
-        text += &format!("{status:11}  {:width$}  {}\n", check.name, check.detail);
+        text += &format!("{status:12} {:width$}  {}\n", check.name, check.detail);
         // The detail of a check of transactions has its whole proof.
         let is_of_keys = check.name != CheckName::Isolation && check.name != CheckName::LostAppends;
         let witness = check.witness.iter().filter(|_| is_of_keys);
