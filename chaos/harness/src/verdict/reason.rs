@@ -67,7 +67,7 @@ impl Judgement {
         Judgement { verdict, anomalies }
     }
 
-    /// Puts lost writes into the first line, whatever else has decided the outcome.
+    /// Puts lost writes into the first line, whatever else has decided the outcome. Only a violation comes before an inconclusive loss.
     pub(crate) fn lead_with_loss(&mut self) {
         let is_loss = |one: &&Anomaly| {
             matches!(
@@ -80,7 +80,10 @@ impl Judgement {
             if let Some(loss) =
                 undecided_loss(&self.verdict.checks).filter(|loss| !first.ends_with(&loss.detail))
             {
-                self.verdict.reason = format!("{}\n{}", loss.detail, self.verdict.reason);
+                self.verdict.reason = match self.verdict.outcome {
+                    Outcome::Violation => format!("{}\n{}", self.verdict.reason, loss.detail),
+                    _ => format!("{}\n{}", loss.detail, self.verdict.reason),
+                };
             }
             return;
         };

@@ -122,7 +122,7 @@ fn corruption_test(recorded: &[Operation]) -> impl Fn(&Operation) -> bool {
     }
 }
 
-/// The check `lost_writes`, if it has proof of a loss that the run itself may have caused.
+/// The check `lost_writes`, if it has proof of a loss that the run itself or an adapter may have caused.
 pub(crate) fn undecided_loss(checks: &[Check]) -> Option<&Check> {
     let is_withdrawn = |check: &&Check| check.status == CheckStatus::Inconclusive && check.witness.is_some();
     checks

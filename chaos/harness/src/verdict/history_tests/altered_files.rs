@@ -36,6 +36,25 @@ fn a_restore_explains_only_the_loss_of_writes_since_its_copy() {
 }
 
 #[test]
+fn an_inconclusive_loss_is_not_the_headline_of_a_violation() {
+    let story = loss(40_500)
+        .fault(40_000, "backup-restore", &["n3"])
+        .fault(40_000, "partition", &["n2"]);
+    let Judged {
+        mut checks,
+        anomalies,
+    } = story.judge("target: etcd", &Demands::default());
+    checks.push(CheckName::SameState.check(CheckStatus::Violation, "n1 differs".to_owned()));
+    let mut judgement = Judgement::new(checks, anomalies, None);
+    judgement.lead_with_loss();
+    let (first, rest) = judgement.verdict.reason.split_once('\n').unwrap_or_default();
+    assert!(
+        first.contains("n1 differs") && rest.contains("1 of 2 acknowledged writes lost"),
+        "{judgement:?}"
+    );
+}
+
+#[test]
 fn nodes_may_disagree_only_once_a_majority_has_lost_a_write_to_a_restore() {
     let also_loses = |at, story: Story| {
         let mut other = Story::default()
