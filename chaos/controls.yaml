@@ -93,6 +93,10 @@ stores:
             violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation
             faults_effective=inconclusive?
         reason: A finding. When the partition of a former leader ends, reads at other servers return its old values.
+      - scenarios: [minority-partition]
+        versions: 2.15.3
+        verdicts: [pass]
+        reason: That finding does not show in every run.
       - scenarios: [flapping-leader]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: The end of a partition closes its connections. If they are not open again during the next, that has nothing to drop.
@@ -137,6 +141,9 @@ stores:
       - scenarios: [minority-partition]
         verdicts: [pass, allowed-anomaly allowed(stale-reads) linearizable=not-promised]
         reason: An old primary serves reads until Patroni has demoted it, which can take longer than its lock lasts.
+      - scenarios: [leader-pauses]
+        verdicts: [pass, allowed-anomaly allowed(not-linearizable) linearizable=not-promised]
+        reason: The same, when a primary resumes after a failover.
       - scenarios: [old-backup]
         verdicts:
           - >-
@@ -292,6 +299,9 @@ stores:
       - scenarios: [disk-errors, disk-stall, slow-disk]
         verdicts: [inconclusive faults_effective=inconclusive]
         reason: These faults hit syncs, and the store makes none.
+      - scenarios: [bridge-and-chain]
+        verdicts: [pass, inconclusive faults_effective=inconclusive]
+        reason: Its followers send each other nothing, so a bridge has nothing to drop if the leader is in both groups.
       - *monotonic-clock
       - *lasting-connections
       - *late-exit
