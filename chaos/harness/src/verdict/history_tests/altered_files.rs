@@ -6,47 +6,39 @@ use super::reach::BIT_FLIP;
 use super::*;
 use crate::verdict::Judgement;
 
+/// Judges a run with a restore at 40 s, in which a write is lost and `other` fails too.
+fn loss_and_restore(lost_at: u64, other: record::Check) -> Judgement {
+    let story = loss(lost_at)
+        .fault(40_000, "backup-restore", &["n3"])
+        .fault(40_000, "partition", &["n2"]);
+    let mut judged = story.judge("target: etcd", &Demands::default());
+    judged.checks.push(other);
+    let mut judgement = Judgement::new(judged.checks, judged.anomalies, None);
+    judgement.lead_with_loss();
+    judgement
+}
+
 #[test]
 fn a_restore_explains_only_the_loss_of_writes_since_its_copy() {
     for (lost_at, is_explained) in [(40_500, true), (20_000, false)] {
-        let story =
-            loss(lost_at)
-                .fault(40_000, "backup-restore", &["n3"])
-                .fault(40_000, "partition", &["n2"]);
-        let Judged {
-            mut checks,
-            anomalies,
-        } = story.judge("target: etcd", &Demands::default());
+        let stuck = CheckName::Converges.check(CheckStatus::Liveness, "n1 is stuck".to_owned());
+        let verdict = loss_and_restore(lost_at, stuck).verdict;
         assert_eq!(
-            crate::analysis::history::undecided_loss(&checks).is_some(),
+            crate::analysis::history::undecided_loss(&verdict.checks).is_some(),
             is_explained,
             "lost at {lost_at}"
         );
-        checks.push(CheckName::Converges.check(CheckStatus::Liveness, "n1 is stuck".to_owned()));
-        let mut judgement = Judgement::new(checks, anomalies, None);
-        judgement.lead_with_loss();
         assert!(
-            judgement
-                .verdict
-                .reason
-                .starts_with("1 of 2 acknowledged writes lost"),
-            "{judgement:?}"
+            verdict.reason.starts_with("1 of 2 acknowledged writes lost"),
+            "{verdict:?}"
         );
     }
 }
 
 #[test]
 fn an_inconclusive_loss_is_not_the_headline_of_a_violation() {
-    let story = loss(40_500)
-        .fault(40_000, "backup-restore", &["n3"])
-        .fault(40_000, "partition", &["n2"]);
-    let Judged {
-        mut checks,
-        anomalies,
-    } = story.judge("target: etcd", &Demands::default());
-    checks.push(CheckName::SameState.check(CheckStatus::Violation, "n1 differs".to_owned()));
-    let mut judgement = Judgement::new(checks, anomalies, None);
-    judgement.lead_with_loss();
+    let differs = CheckName::SameState.check(CheckStatus::Violation, "n1 differs".to_owned());
+    let judgement = loss_and_restore(40_500, differs);
     let (first, rest) = judgement.verdict.reason.split_once('\n').unwrap_or_default();
     assert!(
         first.contains("n1 differs") && rest.contains("1 of 2 acknowledged writes lost"),

@@ -83,22 +83,14 @@ pub(crate) fn judge_guarded(
 
     let mut suspicion = None;
     if is_violated(&judged) {
-        let claims = [
-            doubts::applied_refusals(&recorded, adapter),
-            doubts::refused_deletes(&recorded),
-            // Where reads may be stale, a value that comes back is no sign of a mistake.
-            doubts::false_absences(&recorded, adapter)
-                .filter(|_| !context.guarantees.allows(Allows::StaleReads)),
-            mismatches,
-        ];
-        let claims = claims.into_iter().filter(|_| !adapter.trusts_errors);
+        let claims = doubted_errors(&recorded, context, adapter, mismatches);
         let misread = [
             truncated,
             truncated_writes,
             foreign,
             doubts::acknowledged_while_down(&recorded, context.events, adapter),
         ];
-        let doubts: Vec<Doubt> = misread.into_iter().chain(claims).flatten().collect();
+        let doubts: Vec<Doubt> = misread.into_iter().flatten().chain(claims).collect();
         match (!doubts.is_empty()).then(|| without(&Vec::from_iter(&doubts))) {
             Some(cleared) if !is_violated(&cleared) => {
                 suspicion = Some(needed_doubts(&doubts, |some| !is_violated(&without(some))));
@@ -143,6 +135,26 @@ pub(crate) fn judge_guarded(
         foreign_values,
         notes,
     }
+}
+
+/// The doubts about what the adapter makes of the store's errors. There are none if the user trusts that.
+fn doubted_errors(
+    recorded: &[Operation],
+    context: CheckContext<'_>,
+    adapter: &Adapter,
+    mismatches: Option<Doubt>,
+) -> Vec<Doubt> {
+    if adapter.trusts_errors {
+        return Vec::new();
+    }
+    let doubts = [
+        doubts::applied_refusals(recorded, adapter),
+        doubts::refused_deletes(recorded),
+        // Where reads may be stale, a value that comes back is no sign of a mistake.
+        doubts::false_absences(recorded, adapter).filter(|_| !context.guarantees.allows(Allows::StaleReads)),
+        mismatches,
+    ];
+    doubts.into_iter().flatten().collect()
 }
 
 /// The sentences of a set of these doubts that suffices, and of which none can be left out.
@@ -209,10 +221,8 @@ fn withdraw(judged: &mut Judged) {
 fn withdrawn(finding: &Check) -> Check {
     let mut check = finding.clone();
     check.status = CheckStatus::Inconclusive;
-    check.detail = format!(
-        "{} fails only if the adapter is right: {}",
-        finding.name, finding.detail
-    );
+    // A long headline ends at a colon, and has to keep both the condition and the finding.
+    check.detail = format!("if the adapter is right, {}", finding.detail);
     check
 }
 

@@ -232,10 +232,7 @@ fn another_violation_hides_no_loss_that_is_in_doubt() {
     );
     assert_eq!(
         doubted.detail,
-        format!(
-            "lost_writes fails only if the adapter is right: {}",
-            trusted.detail
-        )
+        format!("if the adapter is right, {}", trusted.detail)
     );
     assert!(
         why.contains("`lost_writes` inconclusive: a key was absent") && !why.contains("Also"),
