@@ -1,5 +1,5 @@
 # The table of `chaos controls`: each store in its safest settings. Every built-in scenario that it admits has to pass, unless it is listed
-# under `except` with a verdict that was seen, and its reason. docs/controls.md has the notation.
+# under `except` with other verdicts and their reason. The scenarios of an entry share its verdicts. docs/controls.md has the notation.
 stores:
   - target: raft
 
@@ -138,6 +138,9 @@ stores:
       - scenarios: [handover-and-crash, old-messages]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: Patroni refuses a switchover to any but the synchronous standby, and a primary that is cut off does not answer the request.
+      - scenarios: [leader-kill]
+        verdicts: [pass, liveness recovers_within=liveness]
+        reason: A restarted primary may be cut off before Patroni has recorded its synchronous standby. Then no other node is promoted.
       - scenarios: [minority-partition]
         verdicts: [pass, allowed-anomaly allowed(stale-reads) linearizable=not-promised]
         reason: An old primary serves reads until Patroni has demoted it, which can take longer than its lock lasts.
@@ -247,6 +250,10 @@ stores:
         reason: >-
           A finding. A node repeats a command when its connection to the leader breaks. A write is then applied twice, and a swap that
           was applied is answered with a mismatch.
+      - scenarios: [flapping-leader]
+        versions: 0.17.5
+        verdicts: [pass, violation forbidden(not-linearizable) linearizable=violation online=violation]
+        reason: The same finding. A write that was overwritten comes back when the partition of its node ends.
       - scenarios: [old-backup]
         verdicts:
           - >-
