@@ -117,7 +117,7 @@ impl FaultWindow {
     }
 }
 
-/// Recovery times, from the injection of a fault.
+/// Recovery times, from the confirmed injection of a fault.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
     /// Time to a leader of a later term. Absent if the leader stayed.
@@ -136,7 +136,7 @@ pub struct Recovery {
     /// Time until 90 % of `throughput_before` was reached again; 0 if it never fell below. Absent if the next fault or the end came
     /// first.
     pub throughput_back: Option<Nanos>,
-    /// Operations lost until then (or until the next fault, or the end), compared with the throughput before.
+    /// The shortfall in operations until then (or until the next fault, or the end), compared with the throughput before.
     pub lost_operations: Option<u64>,
 }
 

@@ -63,7 +63,7 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
             (chart::table("faults", &[
                 Number("#"), Text("fault"), Text("window"), Text("effect"), Number("new leader"),
                 Number("first write"), Number("longest write gap"), Number("90 % throughput"),
-                Number("operations lost"), Number("converged"),
+                Number("shortfall"), Number("converged"),
             ], &html! {
                 @for (n, fault) in faults.iter().enumerate().take(FAULT_ROWS_MAX) {
                     tr {
@@ -94,9 +94,10 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
             }))
             (files.omitted(faults.len().saturating_sub(FAULT_ROWS_MAX), "more fault", " in timeline.json"))
             p.muted {
-                "New leader and first write: time from the start of the injection, for a write that also started after it. \
-                 90 % throughput: time until throughput was back at 90 % of its previous level; operations lost: compared \
-                 with that level, until then. Converged: time from the healing until all nodes had the same state. \
+                "Times count from the moment when the fault was confirmed, so a write gap that began earlier is shorter here. \
+                 First write: one that also started after that. 90 % throughput: until throughput was back at 90 % of its \
+                 previous level. Shortfall: how many operations fewer were acknowledged until then than at that level. \
+                 Converged: time from the healing until all nodes had the same state. \
                  –: it did not happen, was not disrupted, or there was no steady load. No progress is required while the \
                  active faults leave no majority that is alive, connected at full speed and reachable by clients."
             }

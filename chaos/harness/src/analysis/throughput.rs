@@ -1,4 +1,4 @@
-//! The cost of a fault in throughput: time to recovery, and operations lost until then.
+//! The cost of a fault in throughput: time to recovery, and the shortfall in operations until then.
 //!
 //! The baseline is the throughput right before the fault, in a period that no earlier fault disturbs. It is the
 //! median over parts of that period, because the backlog of an outage is acknowledged in one burst after it. If

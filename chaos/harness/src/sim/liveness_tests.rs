@@ -129,7 +129,7 @@ fn a_bridge_leaves_a_majority_that_has_to_serve() {
     };
     let detail = detail(bridge());
     assert!(
-        detail.contains("progress was required during 1 of them"),
+        detail.contains("progress was required during 1 of 1 fault"),
         "{detail}"
     );
 }

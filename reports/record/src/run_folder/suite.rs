@@ -94,7 +94,7 @@ pub struct ScenarioRuns {
     pub scenario: String,
     /// Number of runs by outcome.
     pub outcomes: BTreeMap<Outcome, u64>,
-    /// Median over the runs. The value of a run is the median over its faults, or the sum for lost operations.
+    /// Median over the runs. The value of a run is the median over its faults, or the sum for the shortfall.
     pub recovery: Recoveries,
     /// Results by fault; empty if the runs had different faults.
     pub faults: Vec<FaultRuns>,

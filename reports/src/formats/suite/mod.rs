@@ -19,10 +19,10 @@ use record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun, format}
 use crate::view::{ALLOWED_ANOMALY, Shortened};
 
 /// Titles of the recovery columns, in the order of [`cells`].
-const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "lost"];
+const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "shortfall"];
 
 /// Explains the recovery columns.
-const LEGEND: &str = "seconds after a fault, and operations lost: median over the runs, with its 95 % interval from six runs on; \
+const LEGEND: &str = "seconds after a fault, and shortfall in operations: median over the runs, with its 95 % interval from six runs on; \
                       * some runs have no value, – none has";
 
 /// `18 of 20 runs passed, 1 violation, 1 inconclusive`.

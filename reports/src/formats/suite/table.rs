@@ -20,14 +20,14 @@ pub fn table(suite: &Suite) -> String {
     if rows.is_empty() {
         return text;
     }
-    let [leader, write, back, lost] = MEASURES.map(str::to_owned);
+    let [leader, write, back, shortfall] = MEASURES.map(str::to_owned);
     let titles = vec![
         String::new(),
         "passed".to_owned(),
         leader,
         write,
         back,
-        lost,
+        shortfall,
         String::new(),
     ];
     let mut rows = [vec![titles], rows].concat();

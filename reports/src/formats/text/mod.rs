@@ -401,7 +401,7 @@ fn fault_line(number: usize, fault: &FaultWindow) -> Line {
         parts.extend(time.map(|t| format!("{name} {}", format::duration(t))));
     }
     if let Some(lost) = r.lost_operations.filter(|lost| *lost > 0) {
-        parts.push(format!("{} lost", format::plural(lost, "operation")));
+        parts.push(format!("shortfall of {}", format::plural(lost, "operation")));
     }
     if r.progress_required == Some(false) {
         parts.push("no progress required".to_owned());

@@ -173,8 +173,7 @@ fn recovered(
         return (CheckStatus::Pass, "no fault required a recovery".to_owned());
     };
     let detail = format!(
-        "{}; slowest recovery {} from the first attempt to write (limit {}), after {}; no progress was required for {} in total; {}",
-        count(windows.len(), "fault"),
+        "slowest recovery {} from the first attempt to write (limit {}), after {}; no progress was required for {} in total; {}",
         seconds(took),
         seconds(limit),
         window.label,
@@ -191,7 +190,11 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
         .map(|window| &window.recovery)
         .filter(|recovery| recovery.progress_required == Some(true))
         .collect();
-    let mut text = format!("progress was required during {} of them", required.len());
+    let mut text = format!(
+        "progress was required during {} of {}",
+        required.len(),
+        count(windows.len(), "fault")
+    );
     if required.is_empty() {
         return text;
     }
@@ -218,5 +221,5 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
         }
     }
     let lost: u64 = measured().filter_map(|recovery| recovery.lost_operations).sum();
-    text + &format!(", {} lost", count(lost, "operation"))
+    text + &format!(", a shortfall of {}", count(lost, "operation"))
 }
