@@ -68,7 +68,8 @@ fn shrink_finds_the_fault_that_causes_the_failure() {
     );
     assert_eq!(
         (&smallest["shows"]["shown"], &smallest["shows"]["runs"]),
-        (&10.into(), &10.into())
+        (&1.into(), &1.into()),
+        "a simulated run with the same seed is no second sample"
     );
     let scenario = fs::read_to_string(folder.path().join("small/scenario.yaml")).unwrap();
     assert!(

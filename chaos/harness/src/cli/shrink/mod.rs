@@ -128,6 +128,11 @@ async fn shrink(
             format_result(&original, smallest, &symptom)
         }),
         Shrinking::NotReproduced { .. } if *interrupt.borrow() => {}
+        Shrinking::NotReproduced { runs: 0, had_errors } => print_stderr(if *had_errors {
+            "no run reached a verdict; see the errors above"
+        } else {
+            "no run reached a verdict in time; increase --budget"
+        }),
         Shrinking::NotReproduced { .. } => print_stderr(&format!(
             "the runs did not reproduce the failure ({symptom}); {advice}"
         )),

@@ -111,6 +111,11 @@ impl TrialRunner {
         }
     }
 
+    /// Whether all runs of a scenario are the same: simulated, with one seed. Repeating them would measure nothing.
+    pub(super) fn is_deterministic(&self) -> bool {
+        self.is_simulated() && !self.varies_seeds
+    }
+
     /// Runs a scenario up to `runs` times, until the rule can decide or time runs out. Also returns the directory of the last
     /// reproduction if the rule accepts the scenario, or if there is no rule.
     pub(super) async fn measure(
@@ -120,6 +125,11 @@ impl TrialRunner {
         rule: Option<Rule>,
         until: Instant,
     ) -> Result<(Rate, Option<Example>), Box<dyn Error>> {
+        let runs = if self.is_deterministic() {
+            runs.min(1)
+        } else {
+            runs
+        };
         let mut rate = Rate::default();
         let mut example = None;
         // Runs that fail with an error do not count, but limit the number of attempts.
