@@ -1,11 +1,11 @@
-//! Results of a suite on a terminal, one line per scenario.
+//! Results of a suite on a terminal.
 
-use record::{ScenarioRuns, Suite, SuiteRun, format};
+use record::{Recoveries, ScenarioRuns, Suite, SuiteRun, format};
 
 use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
 
 /// Maximum width of the table. Scenario names are truncated to fit.
-pub const COLUMNS_MAX: usize = 100;
+pub const COLUMNS_MAX: usize = 80;
 /// Minimum width of a truncated name.
 const NAME_MIN: usize = 10;
 /// Maximum number of listed runs that did not pass.
@@ -13,27 +13,35 @@ const RUNS_MAX: usize = 10;
 /// Maximum number of listed faults; `suite.json` has all.
 const FAULTS_MAX: usize = 20;
 
-/// One line per scenario, and one per run that did not pass.
+/// A row per scenario, with its intervals and other outcomes below it, and a line per run that did not pass.
 pub fn table(suite: &Suite) -> String {
     let mut text = format!("{}\n", headline(suite));
-    let rows: Vec<Vec<String>> = suite.scenarios.iter().map(|one| row(suite, one)).collect();
-    if rows.is_empty() {
+    if suite.scenarios.is_empty() {
         return text;
     }
-    let [leader, write, back, shortfall] = MEASURES.map(str::to_owned);
-    let titles = vec![
-        String::new(),
-        "passed".to_owned(),
-        leader,
-        write,
-        back,
-        shortfall,
-        String::new(),
-    ];
-    let mut rows = [vec![titles], rows].concat();
+    let titles = ["", "passed"].into_iter().chain(MEASURES);
+    let mut rows = vec![Vec::from_iter(titles.map(str::to_owned))];
+    for scenario in &suite.scenarios {
+        let (medians, intervals) = medians_and_intervals(&scenario.recovery, scenario.runs());
+        rows.push(
+            [
+                vec![format::printable(&scenario.scenario), passed(suite, scenario)],
+                medians,
+            ]
+            .concat(),
+        );
+        rows.push([vec![String::new(); 2], intervals].concat());
+    }
     truncate_names(&mut rows);
-    text += &format::aligned(&rows, |column| column == 1).join("\n");
-    text += &format!("\n{}\n", wrapped(LEGEND));
+    let lines = format::aligned(&rows, |column| column == 1);
+    text += &joined(&lines[..1]);
+    for (scenario, lines) in suite.scenarios.iter().zip(lines[1..].chunks(2)) {
+        text += &joined(lines);
+        for (_, outcome) in not_passed(suite, scenario) {
+            text += &format!("  {outcome}\n");
+        }
+    }
+    text += &format!("{}\n", wrapped(LEGEND));
     let not_passed = listed(suite);
     for run in not_passed.iter().take(RUNS_MAX) {
         text += &format!("{}\n", format::printable(&line(run)));
@@ -44,7 +52,7 @@ pub fn table(suite: &Suite) -> String {
     text
 }
 
-/// The recovery from each fault of a scenario, one line each.
+/// The recovery from each fault of a scenario.
 pub fn faults(scenario: &ScenarioRuns) -> String {
     if scenario.faults.is_empty() {
         return String::new();
@@ -52,35 +60,33 @@ pub fn faults(scenario: &ScenarioRuns) -> String {
     let titles = [&MEASURES[..], &["fault"]].concat();
     let mut rows = vec![titles.into_iter().map(str::to_owned).collect()];
     for fault in scenario.faults.iter().take(FAULTS_MAX) {
-        let mut row = cells(&fault.recovery, scenario.runs()).to_vec();
-        row.push(format::printable(&fault.fault));
-        rows.push(row);
+        let (medians, intervals) = medians_and_intervals(&fault.recovery, scenario.runs());
+        rows.push([medians, vec![format::printable(&fault.fault)]].concat());
+        rows.push([intervals, vec![String::new()]].concat());
     }
-    let mut text = format::aligned(&rows, |_| false).join("\n") + "\n";
+    let mut text = joined(&format::aligned(&rows, |_| false));
     if scenario.faults.len() > FAULTS_MAX {
         text += &format!("… {} more in suite.json\n", scenario.faults.len() - FAULTS_MAX);
     }
     text
 }
 
-fn row(suite: &Suite, scenario: &ScenarioRuns) -> Vec<String> {
-    let runs = scenario.runs();
-    let name = format::printable(&scenario.scenario);
-    let mut row = vec![name, passed(suite, scenario)];
-    row.extend(cells(&scenario.recovery, runs));
-    row.push(worst(suite, scenario));
-    row
+/// The recovery columns as two rows: side by side, they would be too wide.
+fn medians_and_intervals(recovery: &Recoveries, runs: u64) -> (Vec<String>, Vec<String>) {
+    let split = |cell: String| {
+        let (median, interval) = cell.split_once(' ').unwrap_or((&cell, ""));
+        (median.to_owned(), interval.to_owned())
+    };
+    cells(recovery, runs).into_iter().map(split).unzip()
 }
 
-/// The most severe outcome with its count, and the number of other runs that did not pass: `1 violation +2`.
-fn worst(suite: &Suite, scenario: &ScenarioRuns) -> String {
-    let mut results = not_passed(suite, scenario).into_iter();
-    let mut text = results.next().map(|(_, text)| text).unwrap_or_default();
-    let others: u64 = results.map(|(count, _)| count).sum();
-    if others > 0 {
-        text += &format!(" +{others}");
-    }
-    text
+/// The lines that are not blank, each with its line break.
+fn joined(lines: &[String]) -> String {
+    let lines = lines.iter().map(|line| line.trim_end());
+    lines
+        .filter(|line| !line.is_empty())
+        .flat_map(|line| [line, "\n"])
+        .collect()
 }
 
 fn line(run: &SuiteRun) -> String {

@@ -99,29 +99,29 @@ fn the_table_has_one_line_per_scenario_within_the_width() {
         lines[0],
         "6 of 10 runs passed, 1 violation, 1 liveness, 1 error, 1 inconclusive; 4 runs missing"
     );
-    let line = lines.iter().find(|line| line.starts_with("leader-kill")).unwrap();
-    let cells: Vec<&str> = line
-        .split("  ")
-        .map(str::trim)
-        .filter(|cell| !cell.is_empty())
-        .collect();
+    let rows = lines.iter().skip_while(|line| !line.starts_with("leader-kill"));
+    let rows = rows
+        .take(3)
+        .map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
     assert_eq!(
-        cells,
+        Vec::from_iter(rows),
         [
-            "leader-kill",
-            "6/7",
-            "12.41* 10.38–14.45",
-            "12.43 10.40–14.47",
-            "never 0.70–never",
-            "–",
+            "leader-kill 6/7 12.41* 12.43 never –",
+            "10.38–14.45 10.40–14.47 0.70–never",
             "1 violation"
         ]
     );
     let table: Vec<&&str> = lines.iter().filter(|line| line.contains("12.43")).collect();
     assert_eq!(table.len(), 2, "{text}");
-    assert!(text.contains("1 liveness +2"), "{text}");
-    // The findings below the table are not wrapped.
-    for line in lines.iter().take_while(|line| !line.starts_with("violation")) {
+    assert!(
+        text.contains("  1 liveness\n  1 error\n  1 inconclusive\n"),
+        "{text}"
+    );
+    // The terminal wraps the headline, and the findings below the table.
+    for line in lines[1..]
+        .iter()
+        .take_while(|line| !line.starts_with("violation"))
+    {
         assert!(line.chars().count() <= COLUMNS_MAX, "{line}");
     }
     assert!(text.contains("violation: leader-kill run 7, seed 13: lost_writes: 3 writes are gone"));
