@@ -6,6 +6,7 @@
 
 mod allowed;
 mod browser;
+mod captions;
 mod cli;
 mod commands;
 mod common;

@@ -581,7 +581,7 @@ fn the_last_messages_are_drawn_if_a_simulated_run_did_not_pass() {
     assert!(!render(&run).contains("id=\"messages\""));
     run.verdict.as_mut().unwrap().outcome = Outcome::Violation;
     let page = render(&run);
-    assert!(page.contains("150 messages, 0 lost; 55 earlier ones not shown."));
+    assert!(page.contains("150 messages, 0 lost or still in flight at the end; 55 earlier ones not shown."));
     assert!(page.contains("append 199 &lt;&amp;&gt;") && !page.contains("append 49 "));
     check_drawings(&page);
 }

@@ -124,7 +124,7 @@ pub struct Recovery {
     pub new_leader: Option<Nanos>,
     /// Time to the first write that started after the injection and was acknowledged.
     pub first_write: Option<Nanos>,
-    /// Time from the healing until all nodes were up with the same applied state.
+    /// Time from the healing until every node had applied what was committed by then.
     pub converged: Option<Nanos>,
     /// Longest gap between acknowledged writes from this injection to the next (or the end).
     pub longest_write_gap: Option<Nanos>,
@@ -133,8 +133,8 @@ pub struct Recovery {
     pub progress_required: Option<bool>,
     /// Acknowledged operations per second before the fault; absent if there were too few.
     pub throughput_before: Option<u64>,
-    /// Time until 90 % of `throughput_before` was reached again; 0 if it never fell below. Absent if the next fault or the end came
-    /// first.
+    /// Time until 90 % of `throughput_before` was reached again; 0 if it neither fell below at once, nor below 50 % before the
+    /// healing. Absent if the next fault or the end came first.
     pub throughput_back: Option<Nanos>,
     /// The shortfall in operations until then (or until the next fault, or the end), compared with the throughput before.
     pub lost_operations: Option<u64>,

@@ -47,7 +47,7 @@ impl Metric {
     /// CPU time of all local nodes together per successful operation.
     pub const ServerCpu: Metric = Metric::Run("server_cpu");
 
-    /// Median recovery time over the faults of a run that had a measured effect.
+    /// Median recovery time over the faults of a run; of write gaps, the longest.
     pub const fn Recovery(what: Recovered) -> Metric {
         Metric::Run(match what {
             Recovered::NewLeader => "new_leader",

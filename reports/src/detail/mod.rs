@@ -13,8 +13,8 @@ mod witness_context;
 pub use record::detail::{
     Buckets, Drawn, OPERATIONS_MAX, OperationCollector, Operations, SLICES_MAX, Series, Slices,
 };
+pub(crate) use witness_context::{NEIGHBOURS_MAX, seen, written};
 pub use witness_context::{Operation, WitnessContext};
-pub(crate) use witness_context::{seen, written};
 
 use record::hlog::{HlogProblem, IntervalLog};
 use record::{Event, HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};

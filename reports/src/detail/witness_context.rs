@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Verdict, Witness};
 
 /// Maximum number of concurrent operations; those closest to the middle of the witness are kept.
-const NEIGHBOURS_MAX: usize = 40;
+pub(crate) const NEIGHBOURS_MAX: usize = 40;
 
 /// Buffered operations before the most distant ones are dropped.
 const BUFFERED_MAX: usize = 10_000;

@@ -59,7 +59,8 @@ pub(super) fn figure(load: &Load, faults: &[FaultWindow], time: &TimeAxis) -> Op
             @for (from, length) in &gaps { (bar("gap", *from, from.saturating_add(*length))) }
         },
         how_to_read: html! {
-            "Green: acknowledged writes are less than 0.1 s apart. Red: no write was acknowledged, although clients kept trying."
+            "Green: acknowledged writes are less than 0.1 s apart. Red: they are further apart, because the store \
+             did not acknowledge one, or because the load has few writes."
         },
         table: table(&gaps),
     })
@@ -84,12 +85,20 @@ fn table(gaps: &[(Nanos, Nanos)]) -> Table {
 
 fn summary(load: &Load) -> String {
     let total: Nanos = load.write_gaps.iter().map(|(_, length)| length).sum();
+    let omitted = if load.write_gaps.len() > GAPS_MAX {
+        format!(
+            " Only the {} longest are drawn, and only the first 10,000 of a load are counted.",
+            format::grouped(GAPS_MAX as u64)
+        )
+    } else {
+        String::new()
+    };
     match (load.write_gaps.len() as u64, load.longest_write_gap) {
         (0, Some((longest, _))) => {
             format!("Longest gap between writes: {}.", format::duration(longest))
         }
         (count, _) => format!(
-            "{} without an acknowledged write, {} in total.",
+            "{} without an acknowledged write, {} in total.{omitted}",
             format::plural(count, "gap"),
             format::duration(total)
         ),

@@ -168,8 +168,15 @@ fn throughput_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
         }
         text += ".";
     }
+    // The last interval of a load also has the operations that were in flight, and so ends a little after it.
+    let is_under_load = |slot: &&Interval| {
+        traffic
+            .end
+            .is_none_or(|end| slot.end.saturating_sub(end) <= slot.end.saturating_sub(slot.start) / 10)
+    };
     let lowest = slots
         .iter()
+        .filter(is_under_load)
         .min_by(|a, b| per_second(a, a.counts.ok).total_cmp(&per_second(b, b.counts.ok)));
     if let Some(lowest) = lowest.filter(|_| slots.len() > 1) {
         text += &format!(

@@ -59,7 +59,11 @@ pub(super) fn section(messages: &Messages) -> Option<Markup> {
 
 fn summary(drawn: &[PassedMessage], earlier: u64) -> String {
     let lost = drawn.iter().filter(|message| message.arrived.is_none()).count() as u64;
-    let mut text = format!("{}, {} lost", format::plural(drawn.len() as u64, "message"), lost);
+    let mut text = format!(
+        "{}, {} lost or still in flight at the end",
+        format::plural(drawn.len() as u64, "message"),
+        lost
+    );
     if earlier > 0 {
         text += &format!("; {} earlier ones not shown", format::grouped(earlier));
     }
@@ -104,7 +108,7 @@ fn table(drawn: &[PassedMessage]) -> Markup {
             @for message in drawn {
                 tr {
                     td.number { (format::timestamp(message.sent)) }
-                    td.number { (message.arrived.map_or_else(|| "never".into(), format::timestamp)) }
+                    td.number { (message.arrived.map_or_else(|| "not by the end".into(), format::timestamp)) }
                     td { (message.from) } td { (message.to) } td.text { (message.text) }
                 }
             }

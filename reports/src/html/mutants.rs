@@ -37,6 +37,10 @@ pub(super) fn section(score: &MutantScore) -> Markup {
                     " From the outside only, as with a real cluster: " strong { (caught(Aim::Outside)) } "."
                 }
             }
+            p.muted {
+                "Generic and targeted scenarios that missed a bug got more runs while there was time; those from the outside did not. \
+                 Operations to detection: the median of the runs that caught the bug, without those that missed it."
+            }
             (chart::table("data matrix", &[
                 Text("bug"), Text("description"), Number("detection rate"), Number("operations to detection"),
             ], &html! {

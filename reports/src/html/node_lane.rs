@@ -32,8 +32,7 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
         (chart::fault_bands(&timeline.faults, time, TOP, height))
         @for (n, (_, segments)) in role_segments.iter().enumerate() {
             @for (place, segment) in segments.iter().enumerate() {
-                @let before = place.checked_sub(1).and_then(|before| segments.get(before));
-                (role_bar(segment, before, &rivals, time, top_of(n)))
+                (role_bar(segment, &segments[..place], &rivals, time, top_of(n)))
             }
         }
     };
@@ -69,13 +68,8 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
     })
 }
 
-fn role_bar(
-    segment: &Segment,
-    before: Option<&Segment>,
-    rivals: &[u64],
-    time: &TimeAxis,
-    top: f64,
-) -> Markup {
+fn role_bar(segment: &Segment, earlier: &[Segment], rivals: &[u64], time: &TimeAxis, top: f64) -> Markup {
+    let before = earlier.last();
     let span = Spanned::new(time, segment.from, segment.to);
     let responded = !matches!(segment.role, Role::Down | Role::Unreachable);
     let term_changed = responded && before.is_none_or(|b| b.term != segment.term || is_unresponsive(b));
@@ -86,11 +80,11 @@ fn role_bar(
     let label = [&long, &short]
         .into_iter()
         .find(|text| is_change && text_width(text) + 8.0 < span.width);
-    let restarted = match (before.and_then(|b| b.incarnation.as_ref()), &segment.incarnation) {
-        (Some(old), Some(new)) => old != new,
-        (None, Some(_)) => before.is_some(),
-        _ => false,
-    };
+    // A node that does not answer has no incarnation, and may only be paused.
+    let restarted = segment.incarnation.as_ref().is_some_and(|new| {
+        let old = earlier.iter().rev().find_map(|one| one.incarnation.as_ref());
+        old.is_some_and(|old| old != new)
+    });
     let rival = segment.role == Role::Leader && rivals.contains(&segment.term);
     html! {
         g data-long=[is_change.then_some(&long)] data-short=[is_change.then_some(&short)]

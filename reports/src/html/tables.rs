@@ -94,12 +94,19 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
             }))
             (files.omitted(faults.len().saturating_sub(FAULT_ROWS_MAX), "more fault", " in timeline.json"))
             p.muted {
-                "Times count from the moment when the fault was confirmed, so a write gap that began earlier is shorter here. \
-                 First write: one that also started after that. 90 % throughput: until throughput was back at 90 % of its \
-                 previous level. Shortfall: how many operations fewer were acknowledged until then than at that level. \
-                 Converged: time from the healing until all nodes had the same state. \
-                 –: it did not happen, was not disrupted, or there was no steady load. No progress is required while the \
-                 active faults leave no majority that is alive, connected at full speed and reachable by clients."
+                "Times count from the moment when the fault was confirmed. First write: one that also started after that. \
+                 New leader, write gap and throughput are followed only until the next fault. \
+                 Converged: from the healing until every node had applied what was committed by then."
+            }
+            p.muted {
+                "90 % throughput: until throughput was back at 90 % of its previous level. A drop that does not begin at once \
+                 counts only if it goes below 50 % before the healing. Shortfall: how many operations fewer were acknowledged \
+                 until then than at the previous level."
+            }
+            p.muted {
+                "–: it did not happen, or was not measured. Throughput needs a steady load without groups of clients, and \
+                 convergence a store that reports indexes. No progress is required while the active faults leave no majority \
+                 that is alive, connected at full speed and reachable by clients."
             }
             (distributions(faults))
         }
@@ -165,7 +172,7 @@ fn distributions(faults: &[FaultWindow]) -> Markup {
                         td.text { (kind) } td.text { (name) }
                         td.number { (values.len()) " of " (total) }
                         td.number { (format::duration(values[0])) }
-                        td.number { (format::duration(values[values.len() / 2])) }
+                        td.number { (format::duration(values[(values.len() - 1) / 2].midpoint(values[values.len() / 2]))) }
                         td.number { (format::duration(values[values.len() - 1])) }
                     }
                 }

@@ -14,7 +14,7 @@ use super::chart::{
 use super::proof;
 use super::record_files::RecordFiles;
 use super::rows::text_width;
-use crate::detail::{Operation, WitnessContext};
+use crate::detail::{NEIGHBOURS_MAX, Operation, WitnessContext};
 use crate::view::{operation_text, operation_text_in};
 
 const TOP: f64 = 6.0;
@@ -48,7 +48,10 @@ pub(super) fn witness(
                 (table(&own))
                 @if !others.is_empty() {
                     details {
-                        summary { (format::plural(others.len() as u64, "other operation")) " on this key at the same time" }
+                        summary {
+                            (format::plural(others.len() as u64, "other operation")) " on this key at the same time"
+                            @if others.len() == NEIGHBOURS_MAX { ", the nearest; the history may have more" }
+                        }
                         (table(&others.iter().collect::<Vec<_>>()))
                     }
                 }

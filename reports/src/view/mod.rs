@@ -45,6 +45,8 @@ pub(crate) struct Traffic<'a> {
     pub(crate) longest_write_gap: Option<(Nanos, Nanos)>,
     /// Duration of the load, without the drain at its end.
     pub(crate) duration: Nanos,
+    /// When the load stopped starting operations, if that is known.
+    pub(crate) end: Option<Nanos>,
     /// Operations that succeeded within `duration`.
     ok_in_time: u64,
 }
@@ -72,6 +74,7 @@ impl<'a> Traffic<'a> {
                 measure: Measure::main(open_loop),
                 longest_write_gap: load.longest_write_gap,
                 duration,
+                end: load.phases.iter().map(|phase| phase.end).max(),
                 ok_in_time: load.ok_in_time.unwrap_or(load.counts.ok),
             });
         }
@@ -97,6 +100,7 @@ impl<'a> Traffic<'a> {
             longest_write_gap: history.longest_write_gap,
             // The clock may have started long before the load.
             duration: duration_of(&history.intervals).saturating_sub(history.start),
+            end: Some(duration_of(&history.intervals)),
             ok_in_time: history.counts.ok.saturating_sub(ok_after_load),
         })
     }

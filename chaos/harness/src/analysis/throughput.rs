@@ -5,7 +5,7 @@
 //! faults follow each other too closely for a new baseline, the last one is used. With too few operations there is no
 //! result.
 
-use record::{Event, EventKind, Nanos};
+use record::{Event, EventKind, MISMATCH, Nanos};
 
 const SECOND: Nanos = 1_000_000_000;
 /// Maximum length of the baseline period.
@@ -47,9 +47,11 @@ pub(super) struct ThroughputLoss {
 }
 
 impl Throughput {
-    /// The acknowledged operations in a history, until the end of the load.
+    /// The acknowledged operations in a history, until the end of the load. A mismatch is one, as in the charts.
     pub(super) fn from_events(events: &[Event], end: Nanos) -> Throughput {
-        let acked = events.iter().filter(|event| event.kind == EventKind::Ok);
+        let acked = events
+            .iter()
+            .filter(|event| event.kind == EventKind::Ok || event.error.as_deref() == Some(MISMATCH));
         let acked = acked.map(|event| event.time).filter(|time| *time <= end);
         Throughput::new(acked.collect())
     }
@@ -200,6 +202,23 @@ mod tests {
         assert_eq!(second.before, 200.0);
         assert_near(second.recovered_after.unwrap(), ms(3000), ms(50));
         assert_near(second.operations, 600, 10);
+    }
+
+    #[test]
+    fn a_mismatch_counts_as_throughput_and_an_error_does_not() {
+        let failed = |time, error: &str| Event {
+            error: Some(error.to_owned()),
+            ..Event::bare(
+                1,
+                EventKind::Fail,
+                record::Function::Cas,
+                "k".into(),
+                record::Value::Absent,
+                time,
+            )
+        };
+        let events = [failed(1, MISMATCH), failed(2, "no leader")];
+        assert_eq!(Throughput::from_events(&events, SECOND).acked, [1]);
     }
 
     #[test]

@@ -121,9 +121,21 @@ pub const STATISTICS: &[Statistic] = &[
     ),
     Statistic::of_faults("new_leader", "time to new leader", Recovery::to_new_leader),
     Statistic::of_faults("first_write", "time to first write", Recovery::to_first_write),
-    Statistic::of_faults("write_gap", "longest write gap", |recovery| {
-        recovery.longest_write_gap.map(|gap| gap as f64)
-    }),
+    Statistic::of_run(
+        "write_gap",
+        "longest write gap",
+        ThresholdUnit::Nanoseconds,
+        Better::Lower,
+        |run| {
+            let faults = run.timeline.as_ref()?.faults.iter();
+            Some(
+                faults
+                    .filter_map(|fault| fault.recovery.longest_write_gap)
+                    .max()? as f64,
+            )
+        },
+        &[Output::Compare],
+    ),
     Statistic::of_faults(
         "throughput_back",
         "time to 90 % of throughput",

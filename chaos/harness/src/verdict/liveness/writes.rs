@@ -173,7 +173,7 @@ fn recovered(
         return (CheckStatus::Pass, "no fault required a recovery".to_owned());
     };
     let detail = format!(
-        "slowest recovery {} from the first attempt to write (limit {}), after {}; no progress was required for {} in total; {}",
+        "slowest recovery {} once a majority was available and a write was waiting (limit {}), after {}; no progress was required for {} in total; {}",
         seconds(took),
         seconds(limit),
         window.label,
@@ -207,7 +207,7 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
             .filter(|recovery| recovery.throughput_before.is_some())
     };
     if measured().count() == 0 {
-        return text + ", no steady load to measure their cost in throughput";
+        return text + ", their cost in throughput was not measured";
     }
     if let Some(longest) = measured().filter_map(|recovery| recovery.throughput_back).max() {
         text += &format!(", 90 % of throughput restored within {}", seconds(longest));
