@@ -79,6 +79,7 @@ stores:
           - violation forbidden(failed-writes-applied) index_order=violation linearizable=violation converges=liveness?
           - violation forbidden(failed-writes-applied) linearizable=violation online=violation index_order=violation?
           - violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation converges=liveness?
+          - liveness allowed(stale-reads) converges=liveness index_order=not-promised linearizable=not-promised
         reason: >-
           Findings, all after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`; reads return the old
           leader's values; and that server needs minutes to catch up, as in `nats-slow-rollback`.
@@ -111,6 +112,12 @@ stores:
     with: { sync: quorum }
     except:
       - *synced
+      - scenarios: [waves-of-crashes]
+        versions: 3.8.0
+        verdicts: [pass, violation forbidden(stale-reads) index_order=violation linearizable=violation online=violation]
+        reason: >-
+          A finding, as in `zookeeper-interrupted-sync`. A node that had not caught up is elected, and another one truncates acknowledged
+          writes from its log.
       - scenarios: [old-backup]
         verdicts: [inconclusive index_order=inconclusive linearizable=inconclusive lost_writes=inconclusive]
         reason: The restored node elects a leader that lacks committed writes.
