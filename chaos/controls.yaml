@@ -283,6 +283,9 @@ stores:
         verdicts: [pass, allowed-anomaly allowed(stale-reads) linearizable=not-promised]
         reason: The same, when a primary is replaced because its disk stalls.
       - *no-checksums
+      - scenarios: [bit-flip]
+        verdicts: [inconclusive allowed(lost-writes) integrity=inconclusive linearizable=inconclusive lost_writes=not-promised]
+        reason: The same, when a final read returns the damaged value.
       - scenarios: [old-backup]
         verdicts:
           - >-
