@@ -75,7 +75,7 @@ fn the_lowest_throughput_is_one_under_load() {
         }];
         assert_eq!(
             page(&run)
-                .matches(&format!("Lowest: {}", format::rate(0.0)))
+                .matches(&format!("Lowest: {}", ::record::format::rate(0.0)))
                 .count(),
             expected
         );
