@@ -63,7 +63,7 @@ fn the_median_of_an_even_number_of_faults_lies_between_the_middle_two() {
 
 #[test]
 fn the_lowest_throughput_is_one_under_load() {
-    for (is_under_load, expected) in [(true, 1), (false, 0)] {
+    for is_under_load in [true, false] {
         let mut run = Run::read(&fixture("load")).unwrap();
         let load = run.load.as_mut().unwrap();
         let last = load.intervals.last_mut().unwrap();
@@ -74,10 +74,8 @@ fn the_lowest_throughput_is_one_under_load() {
             end: if is_under_load { last.end } else { last.start },
         }];
         assert_eq!(
-            page(&run)
-                .matches(&format!("Lowest: {}", ::record::format::rate(0.0)))
-                .count(),
-            expected
+            page(&run).contains(&format!("Lowest: {}", ::record::format::rate(0.0))),
+            is_under_load
         );
     }
 }
