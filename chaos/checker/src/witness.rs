@@ -425,7 +425,7 @@ impl<'a> Explainer<'a> {
         let when = self.began(number);
         let (observed, written) = (self.observed(number), self.written(number));
         match self.register.ops[number].action {
-            Action::Read(_) => format!("the read of {} only began at {when}", display_value(observed)),
+            Action::Read(_) => format!("a read of {} only began at {when}", display_value(observed)),
             Action::Mismatch(_) => format!(
                 "the failed compare-and-swap from {} only began at {when}",
                 display_value(observed)
