@@ -85,7 +85,11 @@ stores:
           leader's values; and that server needs minutes to catch up, as in `nats-slow-rollback`.
       - scenarios: [leader-isolated]
         versions: 2.15.3
-        verdicts: [liveness catches_up=liveness nodes_serve=liveness recovers_within=liveness serves_clients=liveness]
+        verdicts:
+          - liveness catches_up=liveness nodes_serve=liveness recovers_within=liveness serves_clients=liveness
+          - >-
+            liveness allowed(stale-reads) catches_up=liveness index_order=not-promised linearizable=not-promised nodes_serve=liveness
+            recovers_within=liveness
         reason: A finding, as in `nats-slow-rollback`. The first leader has not caught up when the second is cut off, so there is no quorum.
       - scenarios: [episodes, minority-partition, rare-reads]
         versions: 2.15.3
@@ -118,6 +122,13 @@ stores:
         reason: >-
           A finding, as in `zookeeper-interrupted-sync`. A node that had not caught up is elected, and another one truncates acknowledged
           writes from its log.
+      - scenarios: [disk-full]
+        versions: 3.8.0
+        verdicts: [pass, liveness catches_up=liveness converges=liveness serves_again=liveness]
+        reason: A finding. A node appends behind a record that the full disk has torn, and may then be unable to load its log.
+      - scenarios: [torn-connections]
+        verdicts: [pass, inconclusive faults_effective=inconclusive]
+        reason: A node that wrongly takes itself for elected waits 10 s for followers, so a fault on its links may find no traffic.
       - scenarios: [old-backup]
         verdicts: [inconclusive index_order=inconclusive linearizable=inconclusive lost_writes=inconclusive]
         reason: The restored node elects a leader that lacks committed writes.
