@@ -29,7 +29,7 @@ pub(super) struct ShrinkArgs {
     /// Directory of a run that failed, its name in target/runs, or `latest`.
     run: PathBuf,
 
-    /// Maximum number of runs per candidate scenario. The first one that fails runs N times; a smaller one is
+    /// Maximum number of runs per candidate scenario. The first one that fails runs N times (once if all runs are the same); a smaller one is
     /// accepted if it violates the same check at least half as often.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     tries: u32,
@@ -118,8 +118,13 @@ async fn shrink(
         is_part_of_hunt: false,
     };
     let original = describe(&recorded.scenario.scenario);
-    let advice = (recorded.planting_advice.clone())
-        .unwrap_or_else(|| format!("increase --tries above {}, or --budget", arguments.tries));
+    let advice = recorded.planting_advice.clone().unwrap_or_else(|| {
+        if trials::is_deterministic(&recorded) {
+            "a simulated run is the same each time, so use the build that has recorded it".to_owned()
+        } else {
+            format!("increase --tries above {}, or --budget", arguments.tries)
+        }
+    });
     let shrunk = shrink_run(recorded, &symptom, &folder, effort, interrupt.clone()).await?;
     match &shrunk {
         Shrinking::Found(smallest) => print_stdout(if arguments.json {

@@ -188,7 +188,7 @@ async fn search(
             "time ran out"
         }
     });
-    let final_runs = if trials.is_deterministic() {
+    let final_runs = if trials.is_deterministic {
         1
     } else if effort.is_part_of_hunt && !trials.is_simulated() {
         FINAL_RUNS_OF_HUNT

@@ -55,6 +55,7 @@ pub(super) struct TrialRunner {
     /// Simulated episodes are tried with several seeds, and without a record. With one seed, every change would decide anew whether the
     /// timing happens to fit.
     varies_seeds: bool,
+    pub(super) is_deterministic: bool,
     /// Whether to use seeds that played no part in accepting a scenario.
     pub(super) takes_fresh_seeds: bool,
     pub(super) runs: u32,
@@ -72,6 +73,11 @@ pub(super) struct TrialRunner {
     pub(super) last_relevant: Option<usize>,
 }
 
+/// Whether all runs of a scenario are the same: simulated, with one seed. Repeating them would measure nothing.
+pub(super) fn is_deterministic(recorded: &RecordedRun) -> bool {
+    recorded.arguments.engine == Engine::Sim && recorded.scenario.scenario.episodes.is_empty()
+}
+
 impl TrialRunner {
     pub(super) fn new(
         recorded: RecordedRun,
@@ -87,6 +93,7 @@ impl TrialRunner {
         let verdict = recorded.folder.read_verdict().ok().flatten();
         let episodes = recorded.folder.read_episodes().unwrap_or_default().runs;
         TrialRunner {
+            is_deterministic: is_deterministic(&recorded),
             varies_seeds: has_episodes && recorded.arguments.engine == Engine::Sim,
             violation_at: halt.map(|halt| Duration::from_nanos(halt.seen)),
             suspect: verdict
@@ -111,11 +118,6 @@ impl TrialRunner {
         }
     }
 
-    /// Whether all runs of a scenario are the same: simulated, with one seed. Repeating them would measure nothing.
-    pub(super) fn is_deterministic(&self) -> bool {
-        self.is_simulated() && !self.varies_seeds
-    }
-
     /// Runs a scenario up to `runs` times, until the rule can decide or time runs out. Also returns the directory of the last
     /// reproduction if the rule accepts the scenario, or if there is no rule.
     pub(super) async fn measure(
@@ -125,11 +127,7 @@ impl TrialRunner {
         rule: Option<Rule>,
         until: Instant,
     ) -> Result<(Rate, Option<Example>), Box<dyn Error>> {
-        let runs = if self.is_deterministic() {
-            runs.min(1)
-        } else {
-            runs
-        };
+        let runs = if self.is_deterministic { runs.min(1) } else { runs };
         let mut rate = Rate::default();
         let mut example = None;
         // Runs that fail with an error do not count, but limit the number of attempts.
