@@ -71,7 +71,11 @@ fn the_lowest_throughput_is_one_under_load() {
         load.phases = vec![LoadPhase {
             name: "steady".into(),
             start: 0,
-            end: if is_under_load { last.end } else { last.start },
+            end: if is_under_load {
+                last.end - (last.end - last.start) / 4
+            } else {
+                last.start
+            },
         }];
         assert_eq!(
             page(&run).contains(&format!("Lowest: {}", ::record::format::rate(0.0))),

@@ -169,11 +169,7 @@ fn throughput_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
         text += ".";
     }
     // The last interval of a load also has the operations that were in flight, and so ends a little after it.
-    let is_under_load = |slot: &&Interval| {
-        traffic
-            .end
-            .is_none_or(|end| slot.end.saturating_sub(end) <= slot.end.saturating_sub(slot.start) / 10)
-    };
+    let is_under_load = |slot: &&Interval| traffic.end.is_none_or(|end| slot.start.midpoint(slot.end) < end);
     let lowest = slots
         .iter()
         .filter(is_under_load)

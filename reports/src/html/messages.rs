@@ -1,7 +1,7 @@
 //! Sequence diagram of the last messages between the nodes of a simulated run.
 //!
 //! Every message has its own row, by send time. The vertical axis is not to scale: the times are next to the rows. An
-//! arrow that ends in a cross is a lost message.
+//! arrow that ends in a cross is a message that has not arrived.
 
 use maud::{Markup, html};
 use record::{Messages, PassedMessage, format};
@@ -72,7 +72,7 @@ fn summary(drawn: &[PassedMessage], earlier: u64) -> String {
 
 fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Markup {
     let (start, end) = (top + 3.0, top + ROW - 3.0);
-    // A lost message is drawn for two thirds of the way.
+    // A message that has not arrived is drawn for two thirds of the way.
     let to = if message.arrived.is_some() {
         to
     } else {

@@ -130,7 +130,7 @@ pub struct Recoveries {
     pub first_write: Option<Median>,
     /// Time until throughput was back at 90 % of its previous level, in nanoseconds.
     pub throughput_back: Option<Median>,
-    /// Operations lost until then, compared with the previous throughput.
+    /// The shortfall in operations until then, compared with the previous throughput.
     pub lost_operations: Option<Median>,
 }
 

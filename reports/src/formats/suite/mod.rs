@@ -23,8 +23,8 @@ const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "shortfal
 
 /// Explains the recovery columns.
 const LEGEND: &str = "times: seconds after a fault, the median of a run's faults; shortfall: operations, the sum of a run. Each is \
-                      the median over the runs, with its 95 % interval from six runs on. never: not before the next fault or the \
-                      end; * some runs have no value, – none has";
+                      the median over the runs, with its 95 % interval from six runs on. never: not by the end, or for throughput \
+                      by the next fault; * some runs have no value, – none has";
 
 /// `18 of 20 runs passed, 1 violation, 1 inconclusive`.
 fn headline(suite: &Suite) -> String {

@@ -52,19 +52,22 @@ pub fn table(suite: &Suite) -> String {
     text
 }
 
-/// The recovery from each fault of a scenario.
+/// The recovery from each fault of a scenario, below its description.
 pub fn faults(scenario: &ScenarioRuns) -> String {
     if scenario.faults.is_empty() {
         return String::new();
     }
-    let titles = [&MEASURES[..], &["fault"]].concat();
-    let mut rows = vec![titles.into_iter().map(str::to_owned).collect()];
+    let mut rows = vec![MEASURES.map(str::to_owned).to_vec()];
     for fault in scenario.faults.iter().take(FAULTS_MAX) {
         let (medians, intervals) = medians_and_intervals(&fault.recovery, scenario.runs());
-        rows.push([medians, vec![format::printable(&fault.fault)]].concat());
-        rows.push([intervals, vec![String::new()]].concat());
+        rows.extend([medians, intervals]);
     }
-    let mut text = joined(&format::aligned(&rows, |_| false));
+    let lines = format::aligned(&rows, |_| false);
+    let lines = Vec::from_iter(lines.iter().map(|line| format!("  {line}")));
+    let mut text = joined(&lines[..1]);
+    for (fault, lines) in scenario.faults.iter().zip(lines[1..].chunks(2)) {
+        text += &format!("{}\n{}", wrapped(&format::printable(&fault.fault)), joined(lines));
+    }
     if scenario.faults.len() > FAULTS_MAX {
         text += &format!("… {} more in suite.json\n", scenario.faults.len() - FAULTS_MAX);
     }

@@ -92,7 +92,7 @@ fn suite() -> Suite {
 }
 
 #[test]
-fn the_table_has_one_line_per_scenario_within_the_width() {
+fn the_table_has_each_scenario_within_the_width() {
     let text = table(&suite());
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(
@@ -125,7 +125,7 @@ fn the_table_has_one_line_per_scenario_within_the_width() {
         assert!(line.chars().count() <= COLUMNS_MAX, "{line}");
     }
     assert!(text.contains("violation: leader-kill run 7, seed 13: lost_writes: 3 writes are gone"));
-    assert!(super::faults(&suite().scenarios[0]).contains("kill leader at 5s for 2s"));
+    assert!(super::faults(&suite().scenarios[0]).contains("\nkill leader at 5s for 2s\n  12.41* "));
 }
 
 #[test]
