@@ -237,6 +237,32 @@ fn a_proof_ends_with_the_first_swap_of_a_chain_that_went_wrong() {
     assert_eq!(Vec::from_iter(shown), [0, 1, 2, 3], "{}", witness.sentence);
 }
 
+#[test]
+fn swaps_that_change_nothing_are_no_source_in_a_proof() {
+    let swap = |from: Option<&str>| Value::Pair(from.map(Into::into), Some("a".into()));
+    let done = |event: Event| Event {
+        kind: EventKind::Ok,
+        ..event
+    };
+    let events = [
+        event(0, Function::Read, Value::Absent, 1),
+        done(event(0, Function::Read, Value::One("a".into()), 2)),
+        event(1, Function::Cas, swap(Some("a")), 3),
+        event(2, Function::Cas, swap(None), 4),
+        done(event(2, Function::Cas, swap(None), 5)),
+        event(3, Function::Cas, swap(Some("a")), 6),
+    ];
+    let history = History::new(&events).unwrap();
+    let KeyResult::NotLinearizable(witness) = &check_keys(&history, parameters(SEARCH_BUDGET))[0] else {
+        panic!("a was read before it was written");
+    };
+    let shown = witness
+        .operations
+        .iter()
+        .map(|(invocation, _)| invocation.process);
+    assert_eq!(Vec::from_iter(shown), [0, 2], "{}", witness.sentence);
+}
+
 /// Returns how many histories were linearizable, and how many were not.
 fn compare(shape: Shape) -> [usize; 2] {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());

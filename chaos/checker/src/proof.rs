@@ -17,7 +17,8 @@ const NEAR_SOURCES_MAX: usize = 3;
 /// The end of the sentence if the operations shown are no proof by themselves.
 pub(super) const INCOMPLETE: &str = "; that takes more operations to show than are listed";
 
-/// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there.
+/// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there, or is
+/// also its new value.
 pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
     let mut is_written = vec![false; register.values as usize];
     let mut swaps_from = HashMap::<ValueId, Vec<ValueId>>::new();
@@ -33,7 +34,7 @@ pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
         found.extend(swaps_from.remove(&value).unwrap_or_default());
     }
     let possible = |op: &Op| match op.action {
-        Action::Swap(from, _) if op.is_unknown() && !is_written[from as usize] => Op {
+        Action::Swap(from, to) if op.is_unknown() && (from == to || !is_written[from as usize]) => Op {
             action: Action::Swap(ABSENT, ABSENT),
             ..*op
         },
