@@ -268,6 +268,10 @@ stores:
         reason: >-
           A finding. A node repeats a command when its connection to the leader breaks. A write is then applied twice, and a swap that
           was applied is answered with a mismatch.
+      - scenarios: [two-of-five]
+        versions: 0.17.5
+        verdicts: [pass, inconclusive adapter=inconclusive linearizable=inconclusive]
+        reason: The same finding, for swaps that are in flight when nodes are killed.
       - scenarios: [flapping-leader]
         versions: 0.17.5
         verdicts: [pass, violation forbidden(not-linearizable) linearizable=violation online=violation]
@@ -304,8 +308,8 @@ stores:
             linearizable_writes=not-promised?
         reason: The restored node is a primary, and its replica copies it. Without indexes, nothing shows what a restore has taken.
       - scenarios: [random-mix]
-        verdicts: [inconclusive lost_writes=inconclusive]
-        reason: This load overwrites all its keys, and reads that may be stale show no loss.
+        verdicts: [pass, inconclusive lost_writes=inconclusive]
+        reason: This load overwrites all its keys, and reads that may be stale show no loss. The faults differ from seed to seed.
 
   - target: examples/stores/mongodb/mongodb.yaml
     with: { w: majority, read: linearizable }
