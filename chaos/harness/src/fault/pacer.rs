@@ -67,6 +67,12 @@ impl State {
         now > self.last_step + self.estimator.recovery().limit.as_nanos() as Nanos + MARGIN
     }
 
+    /// A recovery within the [`MARGIN`] has missed its deadline too, and must not extend it.
+    fn learn_recovery(&mut self, took: Nanos) {
+        self.has_missed_deadline |= Duration::from_nanos(took) > self.estimator.recovery().limit;
+        self.learn(took, "return to steady service");
+    }
+
     fn learn(&mut self, took: Nanos, what: &'static str) {
         // A deadline that was missed must stay missed.
         if !self.has_missed_deadline {
@@ -175,8 +181,7 @@ impl Pacer {
             return true;
         }
         let (recovered, last_step) = (testbed.now(), self.lock().last_step);
-        self.lock()
-            .learn(recovered - last_step, "return to steady service");
+        self.lock().learn_recovery(recovered - last_step);
         let goes_on = !needs_recovery || testbed.wait_until(recovered + AFTERMATH).await;
         self.lock().delay += testbed.now() - from;
         goes_on
@@ -246,6 +251,16 @@ mod tests {
     use record::Value;
 
     use super::*;
+
+    #[test]
+    fn only_a_recovery_within_the_deadline_extends_it() {
+        for (took, limit) in [(59, 236), (61, 60)] {
+            let pacer = Pacer::new(DeadlineEstimator::new(None, Duration::ZERO));
+            pacer.lock().learn_recovery(took * SECOND);
+            pacer.after(70 * SECOND, 90 * SECOND, true);
+            assert_eq!(pacer.lock().estimator.recovery().limit.as_secs(), limit);
+        }
+    }
 
     #[test]
     fn the_load_goes_on_until_the_store_has_recovered_or_is_late() {
