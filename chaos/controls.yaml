@@ -163,7 +163,10 @@ stores:
         verdicts: [pass, allowed-anomaly allowed(stale-reads) linearizable=not-promised]
         reason: An old primary serves reads until Patroni has demoted it, which can take longer than its lock lasts.
       - scenarios: [leader-pauses]
-        verdicts: [pass, allowed-anomaly allowed(not-linearizable) linearizable=not-promised]
+        verdicts:
+          - pass
+          - allowed-anomaly allowed(not-linearizable) linearizable=not-promised
+          - allowed-anomaly allowed(stale-reads) linearizable=not-promised
         reason: The same, when a primary resumes after a failover.
       - scenarios: [old-backup]
         verdicts:
