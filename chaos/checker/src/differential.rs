@@ -263,6 +263,43 @@ fn swaps_that_change_nothing_are_no_source_in_a_proof() {
     assert_eq!(Vec::from_iter(shown), [0, 2], "{}", witness.sentence);
 }
 
+/// Three values and many swaps of unknown outcome, so that these form cycles.
+#[test]
+fn proofs_hold_alone_among_cycles_of_swaps() {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed());
+    let mut counts = [0; 2];
+    for _ in 0..rounds(4000) {
+        let mut events = Vec::new();
+        for process in 0..rng.random_range(4..=14) {
+            let [old, new] = [(); 2].map(|()| format!("v{}", rng.random_range(0..3)));
+            let swap = Value::Pair(Some(old.clone()), Some(new.clone()));
+            let (f, asked, kind, answer) = match rng.random_range(0..10) {
+                0..2 => (
+                    Function::Read,
+                    Value::Absent,
+                    EventKind::Ok,
+                    Some(Value::One(old)),
+                ),
+                2..4 => (Function::Write, Value::One(new), EventKind::Ok, None),
+                4 => (Function::Cas, swap, EventKind::Ok, None),
+                _ => (Function::Cas, swap, EventKind::Info, None),
+            };
+            let end = 10 * process + rng.random_range(1..20);
+            events.push(event(process, f, asked.clone(), 10 * process));
+            events.push(Event {
+                kind,
+                ..event(process, f, answer.unwrap_or(asked), end)
+            });
+        }
+        let witness = witness_of(&events, "register");
+        counts[usize::from(witness.is_some())] += 1;
+        if let Some(witness) = witness {
+            assert_holds_alone(&witness, &events, "register");
+        }
+    }
+    assert_both_kinds(counts);
+}
+
 /// Returns how many histories were linearizable, and how many were not.
 fn compare(shape: Shape) -> [usize; 2] {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());

@@ -1,6 +1,6 @@
 //! Completes the operations that contradict each other to a proof: checked alone, they are a violation for the same reason.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::general::{self, SearchResult};
 use super::models;
@@ -17,24 +17,31 @@ const NEAR_SOURCES_MAX: usize = 3;
 /// The end of the sentence if the operations shown are no proof by themselves.
 pub(super) const INCOMPLETE: &str = "; that takes more operations to show than are listed";
 
-/// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there, or is
-/// also its new value.
-pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
-    let mut is_written = vec![false; register.values as usize];
+/// The values that these operations may have written, and the initial one. A compare-and-swap of unknown outcome counts only if its
+/// expected value does.
+fn possible_values<'a>(ops: impl Iterator<Item = &'a Op>) -> HashSet<ValueId> {
     let mut swaps_from = HashMap::<ValueId, Vec<ValueId>>::new();
     let mut found = vec![ABSENT];
-    for op in &register.ops {
+    for op in ops {
         match op.action {
             Action::Swap(from, to) if op.is_unknown() => swaps_from.entry(from).or_default().push(to),
             action => found.extend(action.written()),
         }
     }
+    let mut values = HashSet::new();
     while let Some(value) = found.pop() {
-        is_written[value as usize] = true;
+        values.insert(value);
         found.extend(swaps_from.remove(&value).unwrap_or_default());
     }
+    values
+}
+
+/// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there, or is
+/// also its new value.
+pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
+    let values = possible_values(register.ops.iter());
     let possible = |op: &Op| match op.action {
-        Action::Swap(from, to) if op.is_unknown() && (from == to || !is_written[from as usize]) => Op {
+        Action::Swap(from, to) if op.is_unknown() && (from == to || !values.contains(&from)) => Op {
             action: Action::Swap(ABSENT, ABSENT),
             ..*op
         },
@@ -141,6 +148,9 @@ impl Ops<'_> {
             while let Some(&number) = window.get(next).filter(|_| window.len() < 2 * WINDOW_MAX) {
                 next += 1;
                 window.extend(self.source(number).filter(|_| !self.has_source(&window, number)));
+                if next == window.len() {
+                    window.extend(self.source_of_cycle(&window, end));
+                }
             }
             window
         };
@@ -168,9 +178,28 @@ impl Ops<'_> {
         }
     }
 
+    /// The values that the chosen operations observe but cannot have written, as in a cycle of compare-and-swaps of unknown outcome.
+    fn impossible_values(self, chosen: &[usize]) -> HashSet<ValueId> {
+        let ops = chosen.iter().map(|number| &self.0[*number]);
+        let possible = possible_values(ops.clone());
+        let observed = ops.filter_map(|op| op.action.observed());
+        observed.filter(|value| !possible.contains(value)).collect()
+    }
+
+    /// An operation that writes one of the impossible values and needs none of them: the last before the number `end`, or else any.
+    fn source_of_cycle(self, chosen: &[usize], end: usize) -> Option<usize> {
+        let values = Some(self.impossible_values(chosen)).filter(|values| !values.is_empty())?;
+        let is_impossible = |value: Option<ValueId>| value.is_some_and(|value| values.contains(&value));
+        (0..end).rev().chain(end..self.0.len()).find(|number| {
+            let op = &self.0[*number];
+            is_impossible(op.action.written()) && !(op.is_unknown() && is_impossible(op.action.observed()))
+        })
+    }
+
     /// Whether these operations have the sources of their values, and a search among them ends at `stuck`.
     fn get_stuck_at(self, chosen: &[usize], stuck: usize) -> bool {
-        if !chosen.iter().all(|number| self.has_source(chosen, *number)) {
+        let have_sources = chosen.iter().all(|number| self.has_source(chosen, *number));
+        if !have_sources || !self.impossible_values(chosen).is_empty() {
             return false;
         }
         let mut sorted = chosen.to_vec();
