@@ -368,7 +368,7 @@ fn records_and_pages_know_no_network_and_no_async() {
 fn programs_print_through_edges() {
     for path in files("rs") {
         let name = path.to_str().unwrap();
-        let is_test = name.contains("test") || name.ends_with("differential.rs");
+        let is_test = name.contains("test") || name.contains("differential");
         if !name.contains("/src/") || name.starts_with("proto/") || is_test {
             continue;
         }

@@ -17,14 +17,17 @@ const NEAR_SOURCES_MAX: usize = 3;
 /// The end of the sentence if the operations shown are no proof by themselves.
 pub(super) const INCOMPLETE: &str = "; that takes more operations to show than are listed";
 
-/// The values that these operations may have written, and the initial one. A compare-and-swap of unknown outcome counts only if its
+/// The values that these operations may have written, and the initial one. A compare-and-swap that `needs_source` counts only if its
 /// expected value does.
-fn possible_values<'a>(ops: impl Iterator<Item = &'a Op>) -> HashSet<ValueId> {
+fn possible_values<'a>(
+    ops: impl Iterator<Item = &'a Op>,
+    needs_source: impl Fn(&Op) -> bool,
+) -> HashSet<ValueId> {
     let mut swaps_from = HashMap::<ValueId, Vec<ValueId>>::new();
     let mut found = vec![ABSENT];
     for op in ops {
         match op.action {
-            Action::Swap(from, to) if op.is_unknown() => swaps_from.entry(from).or_default().push(to),
+            Action::Swap(from, to) if needs_source(op) => swaps_from.entry(from).or_default().push(to),
             action => found.extend(action.written()),
         }
     }
@@ -39,7 +42,7 @@ fn possible_values<'a>(ops: impl Iterator<Item = &'a Op>) -> HashSet<ValueId> {
 /// The same operations, but a compare-and-swap of unknown outcome does nothing if its expected value cannot have been there, or is
 /// also its new value.
 pub(super) fn without_impossible_swaps(register: &Register) -> Vec<Op> {
-    let values = possible_values(register.ops.iter());
+    let values = possible_values(register.ops.iter(), Op::is_unknown);
     let possible = |op: &Op| match op.action {
         Action::Swap(from, to) if op.is_unknown() && (from == to || !values.contains(&from)) => Op {
             action: Action::Swap(ABSENT, ABSENT),
@@ -136,8 +139,20 @@ impl Ops<'_> {
 
     /// A proof that no linearization has `stuck`, if one is found near it. It is `usual`, with its sources, if that suffices.
     pub(super) fn around(self, stuck: usize, usual: &[usize]) -> Option<Vec<usize>> {
+        // If no write of the whole history leads to an acknowledged compare-and-swap, a proof cannot show one.
+        let reachable = possible_values(self.0.iter(), |_| true);
+        let needs_source = |op: &Op| {
+            op.is_unknown()
+                || op
+                    .action
+                    .observed()
+                    .is_some_and(|value| reachable.contains(&value))
+        };
+        let is_proof = |chosen: &[usize]| {
+            self.impossible_values(chosen, needs_source).is_empty() && self.get_stuck_at(chosen, stuck)
+        };
         let mut chosen = usual.to_vec();
-        if self.add_sources(&mut chosen) && self.get_stuck_at(&chosen, stuck) {
+        if self.add_sources(&mut chosen) && is_proof(&chosen) {
             return Some(chosen);
         }
         let end = self.0.partition_point(|op| op.start <= self.0[stuck].end);
@@ -149,7 +164,7 @@ impl Ops<'_> {
                 next += 1;
                 window.extend(self.source(number).filter(|_| !self.has_source(&window, number)));
                 if next == window.len() {
-                    window.extend(self.source_of_cycle(&window, end));
+                    window.extend(self.source_of_cycle(&window, end, needs_source));
                 }
             }
             window
@@ -157,7 +172,7 @@ impl Ops<'_> {
         let mut windows = [WINDOW_MAX / 8, WINDOW_MAX / 2, WINDOW_MAX]
             .into_iter()
             .map(with_sources);
-        let mut chosen = windows.find(|window| self.get_stuck_at(window, stuck))?;
+        let mut chosen = windows.find(|window| is_proof(window))?;
         // The last operation that may have written the observed value stays. Without it, the rest would prove something else.
         let kept = [Some(stuck), self.source(stuck)];
         loop {
@@ -168,7 +183,7 @@ impl Ops<'_> {
                 .filter(|number| !kept.contains(&Some(*number)))
             {
                 let others = Vec::from_iter(chosen.iter().copied().filter(|other| *other != number));
-                if self.get_stuck_at(&others, stuck) {
+                if is_proof(&others) {
                     chosen = others;
                 }
             }
@@ -178,28 +193,33 @@ impl Ops<'_> {
         }
     }
 
-    /// The values that the chosen operations observe but cannot have written, as in a cycle of compare-and-swaps of unknown outcome.
-    fn impossible_values(self, chosen: &[usize]) -> HashSet<ValueId> {
+    /// The values that the chosen operations observe but cannot have written, as in a cycle of compare-and-swaps.
+    fn impossible_values(self, chosen: &[usize], needs_source: impl Fn(&Op) -> bool) -> HashSet<ValueId> {
         let ops = chosen.iter().map(|number| &self.0[*number]);
-        let possible = possible_values(ops.clone());
+        let possible = possible_values(ops.clone(), needs_source);
         let observed = ops.filter_map(|op| op.action.observed());
         observed.filter(|value| !possible.contains(value)).collect()
     }
 
     /// An operation that writes one of the impossible values and needs none of them: the last before the number `end`, or else any.
-    fn source_of_cycle(self, chosen: &[usize], end: usize) -> Option<usize> {
-        let values = Some(self.impossible_values(chosen)).filter(|values| !values.is_empty())?;
+    fn source_of_cycle(
+        self,
+        chosen: &[usize],
+        end: usize,
+        needs_source: impl Fn(&Op) -> bool,
+    ) -> Option<usize> {
+        let values =
+            Some(self.impossible_values(chosen, &needs_source)).filter(|values| !values.is_empty())?;
         let is_impossible = |value: Option<ValueId>| value.is_some_and(|value| values.contains(&value));
         (0..end).rev().chain(end..self.0.len()).find(|number| {
             let op = &self.0[*number];
-            is_impossible(op.action.written()) && !(op.is_unknown() && is_impossible(op.action.observed()))
+            is_impossible(op.action.written()) && !(needs_source(op) && is_impossible(op.action.observed()))
         })
     }
 
     /// Whether these operations have the sources of their values, and a search among them ends at `stuck`.
     fn get_stuck_at(self, chosen: &[usize], stuck: usize) -> bool {
-        let have_sources = chosen.iter().all(|number| self.has_source(chosen, *number));
-        if !have_sources || !self.impossible_values(chosen).is_empty() {
+        if !chosen.iter().all(|number| self.has_source(chosen, *number)) {
             return false;
         }
         let mut sorted = chosen.to_vec();
