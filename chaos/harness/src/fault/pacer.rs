@@ -67,10 +67,17 @@ impl State {
         now > self.last_step + self.estimator.recovery().limit.as_nanos() as Nanos + MARGIN
     }
 
-    /// A recovery within the [`MARGIN`] has missed its deadline too, and must not extend it.
+    /// A recovery within the [`MARGIN`] must not extend a measured deadline. The verdict decides whether the store was late: it may have
+    /// served while the run waited for a leader.
     fn learn_recovery(&mut self, took: Nanos) {
-        self.has_missed_deadline |= Duration::from_nanos(took) > self.estimator.recovery().limit;
-        self.learn(took, "return to steady service");
+        let limit = self
+            .estimator
+            .recovery()
+            .limit
+            .max(self.estimator.measured().limit);
+        if Duration::from_nanos(took) <= limit {
+            self.learn(took, "return to steady service");
+        }
     }
 
     fn learn(&mut self, took: Nanos, what: &'static str) {
@@ -257,7 +264,7 @@ mod tests {
         for (took, limit) in [(59, 236), (61, 60)] {
             let pacer = Pacer::new(DeadlineEstimator::new(None, Duration::ZERO));
             pacer.lock().learn_recovery(took * SECOND);
-            pacer.after(70 * SECOND, 90 * SECOND, true);
+            assert!(!pacer.has_missed_deadline(took * SECOND));
             assert_eq!(pacer.lock().estimator.recovery().limit.as_secs(), limit);
         }
     }

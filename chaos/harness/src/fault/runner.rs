@@ -229,7 +229,7 @@ impl FaultRunner {
         }
     }
 
-    /// A measured deadline grows with what the episodes have waited for. It also decides when clients count as having stopped to ask.
+    /// A measured deadline grows with the heals of the episodes. It also decides when clients count as having stopped to ask.
     fn update_deadline(&mut self, testbed: &impl Testbed) {
         let Some(obligations) = &mut self.obligations else {
             return;
