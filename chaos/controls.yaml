@@ -279,6 +279,10 @@ stores:
         versions: 0.17.5
         verdicts: [pass, violation forbidden(not-linearizable) linearizable=violation online=violation]
         reason: The same finding. A write that was overwritten comes back when the partition of its node ends.
+      - scenarios: [deposed-leaders]
+        versions: 0.17.5
+        verdicts: [pass, liveness nodes_serve=liveness]
+        reason: A finding. A former leader ignores a snapshot that ends within its own conflicting entries.
       - scenarios: [old-backup]
         verdicts:
           - >-
