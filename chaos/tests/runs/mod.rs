@@ -97,12 +97,18 @@ impl Scratch {
         assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
         let file = self.write(&without_deadlines(scenario));
         let output = self.run_until_effective(&file, &[&["--seed", "7"], more].concat());
-        if output.status.code() != Some(4) {
-            printed(&output, 0);
+        self.assert_passed(
+            output.status.code(),
+            &(text(&output.stdout) + &text(&output.stderr)),
+        );
+    }
+
+    /// Asserts that the run has passed. On a busy machine, clients may not reach the rate of the scenario; everything else has to pass.
+    pub(crate) fn assert_passed(&self, code: Option<i32>, printed: &str) {
+        if code != Some(4) {
+            assert_eq!(code, Some(0), "{printed}");
             return;
         }
-        // On a busy machine, clients do not reach the rate of the scenario. Everything else has to pass.
-        let printed = printed(&output, 4);
         for check in self.verdict().checks {
             let is_behind = check.name == "traffic" && check.detail.contains("were never sent");
             let is_fine = matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
