@@ -7,5 +7,9 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    edges::arguments::set_commit(git_version::git_version!(
+        args = ["--always", "--dirty=-modified", "--exclude=*"],
+        fallback = "unknown"
+    ));
     chaos::cli::main()
 }

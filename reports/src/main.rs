@@ -3,5 +3,9 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    edges::arguments::set_commit(git_version::git_version!(
+        args = ["--always", "--dirty=-modified", "--exclude=*"],
+        fallback = "unknown"
+    ));
     reports::cli::main()
 }

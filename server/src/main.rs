@@ -8,5 +8,9 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
+    edges::arguments::set_commit(git_version::git_version!(
+        args = ["--always", "--dirty=-modified", "--exclude=*"],
+        fallback = "unknown"
+    ));
     server::cli::main()
 }

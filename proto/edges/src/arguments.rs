@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::OnceLock;
 
 use clap::error::ContextValue;
 use clap::{ArgMatches, Command, Parser};
@@ -15,6 +16,14 @@ const USAGE: u8 = 2;
 /// The names of values that are directories.
 const DIRECTORIES: [&str; 2] = ["DIR", "FOLDER"];
 
+/// What `--version` prints after the name of the program.
+static VERSION: OnceLock<String> = OnceLock::new();
+
+/// Lets `--version` print the commit that the program was built from. Only `main.rs` knows it, so that a commit rebuilds no library.
+pub fn set_commit(commit: &str) {
+    VERSION.get_or_init(|| format!("{} (commit {commit})", env!("CARGO_PKG_VERSION")));
+}
+
 /// The `main` of a program: parses its arguments, runs its command, and accounts for [lost results](streams::finish).
 pub fn main<C: Parser>(run: impl FnOnce(C) -> ExitCode) -> ExitCode {
     streams::finish(parse().map_or_else(|error| show(&error), run))
@@ -22,6 +31,9 @@ pub fn main<C: Parser>(run: impl FnOnce(C) -> ExitCode) -> ExitCode {
 
 fn parse<C: Parser>() -> Result<C, clap::Error> {
     let mut command = C::command();
+    if let Some(version) = VERSION.get() {
+        command = command.version(version.as_str());
+    }
     let mut matches = command
         .try_get_matches_from_mut(std::env::args_os())
         .map_err(|error| without_secrets(error, &mut command))?;
