@@ -17,13 +17,26 @@ use crate::disk::Disk;
 use crate::identity::{IdentityError, read, replace_file, with_checksum, without_checksum};
 use crate::raft::{Committed, Position};
 
-const COMMITTED_FILE: &str = "committed";
+/// The name of the file with the commit index.
+pub const COMMITTED_FILE: &str = "committed";
 const QUARANTINE_FILE: &str = "quarantine";
 const FORMAT: &str = "format 1";
 
 /// The commit index in a data directory. `None` if the file is missing or unreadable, which is as safe as in plain Raft.
 pub(crate) fn read_committed(data_dir: &Path) -> Option<Committed> {
-    let text = fs::read_to_string(data_dir.join(COMMITTED_FILE)).ok()?;
+    parse_committed(&fs::read_to_string(data_dir.join(COMMITTED_FILE)).ok()?)
+}
+
+/// The content of the file `committed`.
+pub(crate) fn committed_text(Committed { last, known_in }: Committed) -> String {
+    let Position { term, index } = last;
+    with_checksum(&format!(
+        "{FORMAT} index {index:020} term {term:020} known-in {known_in:020}"
+    ))
+}
+
+/// Reads a [`committed_text`].
+pub(crate) fn parse_committed(text: &str) -> Option<Committed> {
     let line = without_checksum(text.lines().next()?)?.strip_prefix(FORMAT)?;
     let ["", "index", index, "term", term, "known-in", known_in] = line.split(' ').collect::<Vec<_>>()[..]
     else {
@@ -89,9 +102,7 @@ fn write_committed(open: &mut Option<File>, path: &Path, committed: Committed) -
                 .open(path)?,
         ),
     };
-    let (Position { term, index }, known_in) = (committed.last, committed.known_in);
-    let line = format!("{FORMAT} index {index:020} term {term:020} known-in {known_in:020}");
-    file.write_all_at(with_checksum(&line).as_bytes(), 0)
+    file.write_all_at(committed_text(committed).as_bytes(), 0)
 }
 
 pub(crate) fn quarantine_file(data_dir: &Path) -> PathBuf {

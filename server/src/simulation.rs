@@ -10,9 +10,57 @@ pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};
 /// What no release promises.
 #[doc(hidden)]
 pub mod internal {
+    use std::path::PathBuf;
+    use std::sync::Arc;
+
     use super::Bug;
+    use crate::disk::Disk;
+    pub use crate::evidence::COMMITTED_FILE;
+    use crate::evidence::{committed_text, parse_committed};
+    use crate::raft::{Committed, Config, Core};
     use crate::replica::{Replica, RequestIds};
-    use crate::wal::Wal;
+    use crate::run::NodeError;
+    use crate::run::startup::Startup;
+    pub use crate::run::startup::{LOG_DIR, Storage};
+    use crate::transport::DataDir;
+    use crate::wal::{Wal, WalOptions};
+
+    /// What a node writes to the file `committed` at each tick.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub struct CommitRecord(Committed);
+
+    impl CommitRecord {
+        /// `None` if the file is to stay as it is.
+        pub fn of(core: &Core) -> Option<CommitRecord> {
+            core.committed().map(CommitRecord)
+        }
+
+        /// The content of the file.
+        pub fn text(self) -> String {
+            committed_text(self.0)
+        }
+    }
+
+    /// Starts a node whose data directory is the root of `disk`. `committed` is the content of that file.
+    pub fn start(
+        disk: Arc<dyn Disk>,
+        committed: Option<&str>,
+        options: WalOptions,
+        config: Config,
+    ) -> Result<(Core, Storage), NodeError> {
+        let home = DataDir {
+            disk,
+            dir: PathBuf::new(),
+        };
+        let startup = Startup::begin(&home)?;
+        let log = startup.read_log(options)?;
+        startup.finish(log, committed.and_then(parse_committed), config)
+    }
+
+    /// Measures the free space of a disk. A node does that in the background.
+    pub fn measure_disk(log: &Wal) {
+        log.measure_disk();
+    }
 
     /// The bugs in `WHITEWATER_MUTANT`, or the first name in it that is no bug of this build.
     pub fn bugs_of_environment() -> Result<Vec<Bug>, String> {

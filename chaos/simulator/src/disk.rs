@@ -3,6 +3,8 @@
 //! It implements [`server::disk`], so the log and the snapshots are the server's own code. Writes are readable at once. They become
 //! durable when their file is synced, and names when their directory is. A power cut undoes any part of the rest, by the rules that
 //! [`server::faults`] has for real disks: whole sectors of files, and the latest changes of names. Sectors are never torn.
+//!
+//! The server never syncs its file `committed`, so a power cut sets that back to the kernel's last writeback.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,8 +15,15 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use nix::errno::Errno;
 use rand_chacha::ChaCha8Rng;
+use record::Nanos;
 use server::disk::{Disk, DiskFile, DiskLock, LockError};
 use server::faults::{DamageKind, Damaged, DiskFaults, Loss, Names, Survival, Unsynced, whole_sectors};
+use server::simulation::internal::{COMMITTED_FILE, CommitRecord};
+
+/// The size of a disk.
+const CAPACITY_BYTES: u64 = 16 << 30;
+/// How often the kernel writes back a file that is never synced. Linux takes 30 s, which is longer than most runs.
+const WRITEBACK_INTERVAL: Nanos = 1_000_000_000;
 
 /// Errors that disk faults have caused so far.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -24,11 +33,19 @@ pub(super) struct DiskStats {
 }
 
 /// The disk of one machine. Clones are the same disk.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct SimDisk(Arc<Mutex<DiskState>>);
+
+impl Default for SimDisk {
+    fn default() -> SimDisk {
+        SimDisk::with_capacity(CAPACITY_BYTES)
+    }
+}
 
 #[derive(Default)]
 struct DiskState {
+    capacity_bytes: u64,
+    committed: CommittedFile,
     files: Vec<File>,
     /// Buffers of deleted files, for new ones: allocating fresh memory costs as much as writing it.
     spare_buffers: Vec<Vec<u8>>,
@@ -48,26 +65,61 @@ struct File {
     unsynced: Unsynced,
 }
 
+/// The file `committed`.
+#[derive(Default)]
+struct CommittedFile {
+    cached: Option<CommitRecord>,
+    on_disk: Option<CommitRecord>,
+    written_back_at: Nanos,
+}
+
 /// The readable contents of a disk at one moment.
-pub(super) struct Image(BTreeMap<PathBuf, Vec<u8>>);
+#[derive(PartialEq, Eq)]
+pub(super) struct Image {
+    pub(super) files: BTreeMap<PathBuf, Vec<u8>>,
+    pub(super) committed: Option<CommitRecord>,
+}
 
 impl SimDisk {
+    pub(super) fn with_capacity(capacity_bytes: u64) -> SimDisk {
+        SimDisk(Arc::new(Mutex::new(DiskState {
+            capacity_bytes,
+            ..DiskState::default()
+        })))
+    }
+
+    /// Overwrites the file `committed`.
+    pub(super) fn write_committed(&self, record: CommitRecord, now: Nanos) {
+        let file = &mut self.state().committed;
+        file.cached = Some(record);
+        if now >= file.written_back_at + WRITEBACK_INTERVAL {
+            (file.on_disk, file.written_back_at) = (file.cached, now);
+        }
+    }
+
+    /// The content of the file `committed`, if it exists.
+    pub(super) fn read_committed(&self) -> Option<String> {
+        self.state().committed.cached.map(CommitRecord::text)
+    }
+
     /// Copies all files as they are, synced or not.
     pub(super) fn image(&self) -> Image {
         let state = self.state();
         let files = state.names.files.iter();
-        Image(
-            files
+        Image {
+            files: files
                 .map(|(path, file)| (path.clone(), state.files[*file].bytes.clone()))
                 .collect(),
-        )
+            committed: state.committed.cached,
+        }
     }
 
     /// Replaces all files with these, durably.
     pub(super) fn restore(&self, image: Image) {
         let mut state = self.state();
+        (state.committed.cached, state.committed.on_disk) = (image.committed, image.committed);
         (state.files, state.names) = Default::default();
-        for (path, bytes) in image.0 {
+        for (path, bytes) in image.files {
             let file = state.files.len();
             state.names.files.insert(path, file);
             state.files.push(File {
@@ -126,6 +178,7 @@ impl SimDisk {
             file.bytes.truncate(file.unsynced.len_bytes as usize);
             file.restore(&lost);
         }
+        state.committed.cached = state.committed.on_disk;
         state.names.cut_power(&mut survival, &mut loss);
         loss
     }
@@ -138,7 +191,10 @@ impl SimDisk {
             std::fs::create_dir_all(copy.parent().unwrap_or(dir))?;
             std::fs::write(copy, &state.files[*file].bytes)?;
         }
-        Ok(())
+        let committed = state.committed.cached;
+        committed.map_or(Ok(()), |record| {
+            std::fs::write(dir.join(COMMITTED_FILE), record.text())
+        })
     }
 
     /// Damages a synced part of the log in this directory.
@@ -207,8 +263,18 @@ impl DiskState {
         Ok(())
     }
 
-    fn grow(&mut self) -> io::Result<()> {
-        if self.faults.full {
+    fn free_bytes(&self) -> u64 {
+        let lengths = self
+            .names
+            .files
+            .values()
+            .map(|file| self.files[*file].bytes.len() as u64);
+        self.capacity_bytes.saturating_sub(lengths.sum())
+    }
+
+    /// Whether a file may grow to `len` now.
+    fn grow(&mut self, file: usize, len: usize) -> io::Result<()> {
+        if self.faults.full || (len - self.files[file].bytes.len()) as u64 > self.free_bytes() {
             self.stats.out_of_space += 1;
             return Err(Errno::ENOSPC.into());
         }
@@ -271,6 +337,17 @@ impl Disk for SimDisk {
     fn lock(&self, _path: &Path) -> Result<Box<dyn DiskLock>, LockError> {
         Ok(Box::new(SimLock))
     }
+
+    fn free_bytes(&self, _dir: &Path) -> Option<u64> {
+        Some(self.state().free_bytes())
+    }
+
+    fn reserved_bytes(&self, path: &Path) -> u64 {
+        let state = self.state();
+        state
+            .find(path)
+            .map_or(0, |file| state.files[file].bytes.len() as u64)
+    }
 }
 
 impl DiskState {
@@ -324,7 +401,7 @@ impl DiskFile for SimFile {
         self.has_failed.store(false, Relaxed);
         let end = offset as usize + buf.len();
         if end > state.files[self.file].bytes.len() {
-            state.grow()?;
+            state.grow(self.file, end)?;
         }
         state.files[self.file].write(buf, offset as usize);
         Ok(())
@@ -362,7 +439,7 @@ impl DiskFile for SimFile {
     fn allocate(&self, len_bytes: u64) -> io::Result<()> {
         let mut state = self.disk.state();
         if len_bytes as usize > state.files[self.file].bytes.len() {
-            state.grow()?;
+            state.grow(self.file, len_bytes as usize)?;
             state.files[self.file].extend(len_bytes as usize);
         }
         Ok(())

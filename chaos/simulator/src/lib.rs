@@ -42,6 +42,8 @@ mod settings;
 mod simulation;
 mod single_calls;
 mod stops;
+#[cfg(test)]
+mod storage_tests;
 mod timer;
 mod world;
 

@@ -29,7 +29,7 @@ impl DiskSpace {
     ) -> bool {
         let [before, after] = [between.start(), between.end()].map(|index| self.log.bytes_up_to(*index));
         let freed = after.saturating_sub(before);
-        let may_fit = self.log.free_bytes.is_none_or(|free| free > state_bytes);
+        let may_fit = self.log.free_bytes().is_none_or(|free| free > state_bytes);
         let is_needed = self.is_almost_full(state_bytes)
             || self.is_low(state_bytes) && freed * WRITE_AMPLIFICATION_MAX >= state_bytes;
         freed >= limit || freed > 0 && may_fit && is_needed
@@ -56,20 +56,21 @@ impl DiskSpace {
 
     fn lacks(&self, bytes: u64) -> bool {
         let needed = bytes + RESERVED_SEGMENTS * self.log.segment_bytes;
-        self.is_full || self.log.free_bytes.is_some_and(|free| free < needed)
+        self.is_full || self.log.free_bytes().is_some_and(|free| free < needed)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wal::Measured;
 
     /// Ten full segments of 16 bytes, with 100 entries each.
     fn disk(free_bytes: Option<u64>, is_full: bool) -> DiskSpace {
         let log = LogSpace {
             segment_bytes: 16,
             removable_at: (1..=10).map(|segment| segment * 100).collect(),
-            free_bytes,
+            measured: free_bytes.map(|free_bytes| Measured { free_bytes }),
         };
         DiskSpace { log, is_full }
     }

@@ -15,7 +15,7 @@ use super::*;
 use crate::kv::Store;
 use crate::raft::{Config, Core, IoSeq, NodeId, Position, Recovered, SnapshotMeta};
 use crate::replica::waiting::Fate;
-use crate::wal::LogSpace;
+use crate::wal::{LogSpace, Measured};
 
 /// Requests are identified by names.
 struct TestRequestIds;
@@ -421,7 +421,7 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
     replica.set_log_space(LogSpace {
         segment_bytes: 1000,
         removable_at: vec![applied],
-        free_bytes: Some(999),
+        measured: Some(Measured { free_bytes: 999 }),
     });
     replica.tick(true);
     cluster.settle();

@@ -15,6 +15,7 @@ mod opening;
 mod read_quota;
 mod request_limits;
 mod serving;
+pub(crate) mod startup;
 mod streams;
 mod unary;
 
@@ -43,7 +44,7 @@ use crate::metrics::{self, Sources};
 use crate::node::{
     CONTROL_MAX, Driver, Evidence, Handle, Inbox, Parts, REQUESTS_MAX, Roles, SnapshotManager,
 };
-use crate::raft::{Core, Index};
+use crate::raft::Index;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotError;
 use crate::tls::{CertificateReporter, Renewal};
@@ -177,29 +178,21 @@ pub async fn run(
         dir: args.data_dir(),
     };
     let mut opened = open_state(&args, &home, &own_address)?;
-    let (snapshots, wal_stats) = (opened.snapshots.clone(), opened.wal.stats());
+    let (snapshots, wal_stats) = (opened.storage.snapshots.clone(), opened.storage.wal.stats());
     let evidence = Evidence {
         disk: Arc::clone(&home.disk),
         data_dir: home.dir.clone(),
         commits: CommitWriter::start(&home.dir)
             .map_err(|error| NodeError::Members(format!("cannot start a thread: {error}")))?,
     };
-    let (core, members) = open_members(&args, &mut opened, home, client_tls, token.clone())?;
+    let members = open_members(&args, &mut opened, home, client_tls, token.clone())?;
     let Assembled {
         driver,
         node,
         link_events,
         leader_known,
         counters,
-    } = assemble(
-        &args,
-        opened,
-        core,
-        machine.clock,
-        &members,
-        &own_address,
-        evidence,
-    );
+    } = assemble(&args, opened, machine.clock, &members, &own_address, evidence);
 
     let problems = Arc::clone(&members.problems);
     let reporter = CertificateReporter::new(problems.clone(), counters.clone());
@@ -261,7 +254,6 @@ struct Assembled {
 fn assemble(
     args: &Args,
     opened: Opened,
-    core: Core,
     clock: Arc<dyn Clock>,
     members: &Arc<Members>,
     own_address: &str,
@@ -272,25 +264,25 @@ fn assemble(
     let (control_in, control) = mpsc::channel(CONTROL_MAX);
     let (durable_in, durable) = mpsc::unbounded_channel();
     let (has_leader, leader_known) = watch::channel(false);
-    let (applied, applied_known) = watch::channel(opened.store.applied());
+    let (applied, applied_known) = watch::channel(opened.storage.store.applied());
     let (roles, counters) = (Roles::new(), Arc::new(Counters::default()));
     let node = Handle::new(requests_in, control_in, applied_known, roles.reader());
-    let wal = WalThread::start(opened.wal, move |progress| {
+    let wal = WalThread::start(opened.storage.wal, move |progress| {
         // The receiver is gone once the node has stopped.
         let _ = durable_in.send(progress);
     });
     let limits = snapshot_limits(args);
-    let newest = opened.newest.as_ref().map(|newest| newest.meta.last);
+    let newest = opened.storage.newest.as_ref().map(|newest| newest.meta.last);
     let replica = Replica::new(
         members.own_id,
-        core,
-        opened.store,
+        opened.core,
+        opened.storage.store,
         newest.unwrap_or_default(),
         limits,
     );
     let snapshots = SnapshotManager::new(
-        opened.snapshots,
-        opened.newest,
+        opened.storage.snapshots,
+        opened.storage.newest,
         args.snapshot_rate,
         link_events.clone(),
     );

@@ -5,30 +5,25 @@ use std::sync::Arc;
 use ctl::causes::causes;
 
 use super::NodeError;
-use super::missing_data::{check_nothing_is_lost, check_restore_finished, report_lost_entries};
+use super::missing_data::{check_nothing_is_lost, check_restore_finished};
+use super::startup::{LOG_DIR, Startup, Storage};
 use crate::clock::TICK;
 use crate::config::{Args, PeerAddress};
-use crate::damage_report::{self, DamageReport};
 use crate::evidence;
 use crate::identity::{Identity, IdentityError};
-use crate::kv::{Store, cluster_id_of, first_unknown};
-use crate::mutants::is_any_planted;
-use crate::raft::{Config, Configuration, Core, NodeId, Recovered};
+use crate::kv::Store;
+use crate::raft::{Config, Configuration, Core, NodeId};
 use crate::replica::SnapshotLimits;
 use crate::seed::random;
-use crate::snapshot::{Found, SnapshotDir, Stored};
 use crate::tls::ClientTls;
 use crate::token::Token;
 use crate::transport::{DataDir, Members, MembersError};
-use crate::wal::{Corruption, Wal, WalError, WalOptions};
+use crate::wal::{Corruption, WalError, WalOptions};
 
 /// The state recovered from a data directory.
 pub(super) struct Opened {
-    pub(super) wal: Wal,
-    pub(super) recovered: Recovered,
-    pub(super) store: Store,
-    pub(super) snapshots: SnapshotDir,
-    pub(super) newest: Option<Stored>,
+    pub(super) core: Core,
+    pub(super) storage: Storage,
     pub(super) identity: Identity,
     /// Why the node is quarantined, if it is.
     pub(super) quarantine: Option<String>,
@@ -36,95 +31,42 @@ pub(super) struct Opened {
 
 /// Reads the newest snapshot and the log after it.
 pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Result<Opened, NodeError> {
-    let (disk, data_dir) = (Arc::clone(&home.disk), &home.dir);
-    let log_dir = data_dir.join("wal");
+    let (disk, data_dir) = (&*home.disk, &home.dir);
     check_restore_finished(home)?;
-    // The lock covers everything in the directory, so it comes first.
-    let lock = Wal::lock(&*disk, &log_dir)?;
-    // The log must reach back to the newest snapshot, so that is read first.
-    let (snapshots, Found { newest, damaged }) =
-        SnapshotDir::open_read_only(disk.clone(), &data_dir.join("snapshots"))?;
-    for error in &damaged {
-        tracing::error!("a snapshot is damaged: {error}{}", causes(error));
-    }
-    let (newest, store) = newest.map_or_else(
-        || (None, Store::default()),
-        |(stored, store)| (Some(stored), store),
-    );
-    let snapshot = newest
-        .as_ref()
-        .map(|stored| stored.meta.clone())
-        .unwrap_or_default();
-    let without_log = Identity::without_log(&*disk, data_dir).map_err(identity_unknown)?;
+    let startup = Startup::begin(home)?;
+    let without_log = Identity::without_log(disk, data_dir).map_err(identity_unknown)?;
     if let Some(known) = &without_log {
-        check_log_exists(args, home, known, &store)?;
-        if newest.is_none() {
-            check_nothing_is_lost(args, home, known, &damaged)?;
+        check_log_exists(args, home, known, &startup.store)?;
+        if startup.newest.is_none() {
+            check_nothing_is_lost(args, home, known, &startup.damaged)?;
         }
     }
-    let mut identity = Identity::open(&*disk, data_dir, random).map_err(identity_unknown)?;
-    let mut quarantine = evidence::read_quarantine(&*disk, data_dir).map_err(identity_unknown)?;
+    let mut identity = Identity::open(disk, data_dir, random).map_err(identity_unknown)?;
+    let mut quarantine = evidence::read_quarantine(disk, data_dir).map_err(identity_unknown)?;
+    let mut committed = evidence::read_committed(data_dir);
     let mut options = WalOptions::new(&args.node_id.0);
     options.only_copy = is_only_copy(args, &identity) || quarantine.is_some();
-    let (wal, mut recovered, found) =
-        Wal::open_locked(Arc::clone(&disk), &log_dir, options, snapshot.last, lock)?;
-    if let Some(index) = first_unknown(&recovered.entries) {
-        let path = log_dir;
-        return Err(NodeError::UnknownCommand { path, index });
-    }
-    if newest.is_none() && recovered.entries.is_empty() && recovered.suspect.is_none() {
+    let log = startup.read_log(options)?;
+    if startup.newest.is_none() && log.end().index == 0 && log.suspect().is_none() {
         if without_log.is_none() {
-            check_nothing_is_lost(args, home, &identity, &damaged)?;
+            check_nothing_is_lost(args, home, &identity, &startup.damaged)?;
         }
         // A store that has been in a cluster has lost its entries, and the files are the evidence.
         // For a single node, nobody else could tell.
-        let is_only_evidence = args.single_node && evidence::read_committed(data_dir).is_some();
+        let is_only_evidence = args.single_node && committed.is_some();
         if identity.cluster_id == 0 && !is_only_evidence {
             evidence::discard(data_dir);
-            quarantine = None;
+            (committed, quarantine) = (None, None);
         }
     }
-    // Only now is the log known to be of this version as well.
-    snapshots.tidy(newest.as_ref(), &damaged)?;
+    let (core, storage) = startup.finish(log, committed, core_config(args))?;
     if identity.cluster_id == 0 {
-        identity.cluster_id = match store.cluster_id() {
-            0 => cluster_id_of(&recovered.entries),
-            known => known,
-        };
+        identity.cluster_id = storage.cluster_id;
     }
     identity.start_incarnation(random(), own_address);
-    recovered.snapshot = snapshot;
-    if let Some(cut) = &found.cut {
-        tracing::warn!(file = %cut.path.display(), bytes = cut.bytes, "removed an unfinished write from the end of the log: {}", cut.reason);
-    }
-    if found.mended > 0 {
-        tracing::warn!(
-            places = found.mended,
-            { damage_report::FIELD } = %DamageReport::Repaired,
-            "repaired damaged bytes in the log from their second copy; nothing is lost, but check the disk"
-        );
-    }
-    if let Some(damage) = &found.damage {
-        tracing::error!(
-            file = %damage.path.display(), byte = damage.offset_bytes, frame = damage.frame,
-            { damage_report::FIELD } = %DamageReport::EntriesLost,
-            first_index = damage.index_first, last_index = damage.index_last.unwrap_or_default(),
-            "acknowledged entries are damaged and lost: {}; until this node has them back from the others, it votes only for \
-             candidates that have them. The damaged files are kept", damage.what
-        );
-    }
-    tracing::info!(
-        entries = recovered.entries.len(),
-        snapshot = recovered.snapshot.last.index,
-        term = recovered.hard_state.term,
-        "log opened"
-    );
     Ok(Opened {
-        wal,
-        recovered,
-        store,
-        snapshots,
-        newest,
+        core,
+        storage,
         identity,
         quarantine,
     })
@@ -142,7 +84,7 @@ fn check_log_exists(
         return Ok(());
     }
     Err(NodeError::Log(WalError::Corrupt(Box::new(Corruption {
-        path: home.dir.join("wal"),
+        path: home.dir.join(LOG_DIR),
         offset_bytes: 0,
         frame: 1,
         index_first: snapshot.applied() + 1,
@@ -156,16 +98,15 @@ fn is_only_copy(args: &Args, identity: &Identity) -> bool {
     args.single_node || identity.cluster_id != 0 && identity.last_met.is_empty()
 }
 
-/// Creates the protocol core and the member list. Refuses a directory that does not fit the flags.
+/// Creates the member list. Refuses a directory that does not fit the flags.
 pub(super) fn open_members(
     args: &Args,
     opened: &mut Opened,
     home: DataDir,
     tls: Option<ClientTls>,
     token: Option<Token>,
-) -> Result<(Core, Arc<Members>), NodeError> {
-    let mut core = Core::new(core_config(args), std::mem::take(&mut opened.recovered));
-    restore_commit(&mut core, args, opened, &home)?;
+) -> Result<Arc<Members>, NodeError> {
+    let core = &mut opened.core;
     let configuration = core.configuration().map(|(_, known)| Arc::clone(known));
     let (name, identity) = (args.node_id.0.as_str(), opened.identity.clone());
     core.set_store(NodeId::of(name), identity.store_id);
@@ -190,27 +131,7 @@ pub(super) fn open_members(
         .with_min_election_timeout(min_election_timeout_ms(args))
         .with_data(has_data);
     let members = members.save_start().map_err(members_unknown)?;
-    Ok((core, Arc::new(members)))
-}
-
-/// Gives the core the commit index from before the restart, and reports a log that lacks that entry.
-fn restore_commit(core: &mut Core, args: &Args, opened: &Opened, home: &DataDir) -> Result<(), NodeError> {
-    // A planted bug is to show its effect to clients, so the node does not protect itself against one.
-    let Some(committed) = evidence::read_committed(&home.dir).filter(|_| !is_any_planted()) else {
-        return Ok(());
-    };
-    let term = core.term();
-    if core.restore_commit(committed) {
-        let only_copy = is_only_copy(args, &opened.identity) || opened.quarantine.is_some();
-        report_lost_entries(home, committed.last, core.last(), only_copy)?;
-    } else if core.term() > term {
-        tracing::error!(
-            "the log is in term {term}, but by the file `committed` it was in term {}: the disk has dropped synced writes. This node \
-             goes on in that term without voting in it; check the disk",
-            core.term()
-        );
-    }
-    Ok(())
+    Ok(Arc::new(members))
 }
 
 /// Checks that the directory of a single node is not started as a cluster member, or the reverse: two clusters would
@@ -332,6 +253,8 @@ mod tests {
     use crate::identity::with_checksum;
     use crate::kv::set_cluster_id_command;
     use crate::raft::{Entry, EntryKind, HardState, Io, Member, Position, SnapshotMeta};
+    use crate::snapshot::SnapshotDir;
+    use crate::wal::Wal;
 
     /// The parts of a data directory that can be lost.
     const PARTS: [&str; 4] = ["peers", "identity identity.v2", "wal", "snapshots"];

@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use super::error::{Corruption, WalError};
-use super::log::WalOptions;
+use super::options::WalOptions;
 use super::recover::{self, Cut, Scan};
 use super::segment;
 use crate::disk::Disk;

@@ -7,58 +7,19 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::error::{Corruption, WalError};
-use super::frame::{FrameBuffer, FramePosition, Lsn, SECTOR_BYTES};
-use super::prepare::{LARGE_FRAME_BYTES, Preparer};
+use super::frame::{FrameBuffer, FramePosition, Lsn};
+use super::options::WalOptions;
+use super::prepare::Preparer;
 use super::record;
-use super::recover::{self, RecoveryInfo, Scan};
-use super::segment::{self, NODE_NAME_BYTES_MAX, Segment};
+use super::recover::{RecoveryInfo, Scan};
+use super::segment::{self, Order, Segment};
 use super::shape::{Shape, Violation};
+use super::space::Measured;
 use super::spares::release_segment;
 use super::stats::WalStats;
+use super::unopened::UnopenedLog;
 use crate::disk::{Disk, DiskLock, LockError};
 use crate::raft::{HardState, Index, Io, IoSeq, Position, Recovered};
-
-/// Options of a log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WalOptions {
-    /// The name of the node that owns the log. Stored and checked in every segment.
-    pub node: String,
-    /// Size of a segment. Only a group that does not fit creates a larger one.
-    pub segment_bytes: u64,
-    /// Frames start at multiples of this: a power of two, at least a sector. Applies to new segments.
-    pub align_bytes: u32,
-    /// A group is complete above this size, or above a quarter of a segment.
-    pub group_bytes_max: usize,
-    /// No other node has a copy of this log, so damage is an error and not recovered from.
-    pub only_copy: bool,
-}
-
-impl WalOptions {
-    /// The defaults for the log of `node`: segments of 16 MiB, frames aligned to 4 KiB, groups of 4 MiB.
-    pub fn new(node: impl Into<String>) -> WalOptions {
-        WalOptions {
-            node: node.into(),
-            segment_bytes: 16 << 20,
-            align_bytes: 4096,
-            group_bytes_max: 4 << 20,
-            only_copy: false,
-        }
-    }
-
-    fn check(&self) -> Result<(), WalError> {
-        let align = self.align_bytes as usize;
-        let problem = if self.node.is_empty() || self.node.len() > NODE_NAME_BYTES_MAX {
-            "a node's name has 1 to 255 bytes"
-        } else if !align.is_power_of_two() || align < SECTOR_BYTES {
-            "align_bytes must be a power of two and at least 512"
-        } else if !self.segment_bytes.is_multiple_of(align as u64) || self.segment_bytes < 2 * align as u64 {
-            "segment_bytes must be a multiple of align_bytes and at least twice as much"
-        } else {
-            return Ok(());
-        };
-        Err(WalError::Options(problem))
-    }
-}
 
 /// A segment that contains a part of the log. The last one is the current one.
 #[derive(Debug, Clone, Copy)]
@@ -90,6 +51,8 @@ pub struct Wal {
     offset: u64,
     next: Next,
     preparer: Option<Preparer>,
+    /// The syncs and bytes of the log at the last order of a segment.
+    written_before: (u64, u64),
     /// Number of the next frame. All earlier ones are durable.
     lsn_next: Lsn,
     prev_crc: u32,
@@ -145,26 +108,18 @@ impl Wal {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
-        options.check()?;
-        let scan = match recover::scan(&*disk, dir, &options)? {
-            Some(mut scan) => {
-                if held_out!(H30)
-                    && let Some(cut) = &scan.info.cut
-                {
-                    return Err(WalError::Corrupt(Box::new(Corruption {
-                        path: cut.path.clone(),
-                        offset_bytes: cut.offset_bytes,
-                        frame: cut.frame,
-                        index_first: scan.shape.end().index + 1,
-                        index_last: None,
-                        what: "the frame is incomplete".to_owned(),
-                    })));
-                }
-                scan.clean(&*disk, dir, &options)?;
-                scan
-            }
-            None => Scan::empty(Segment::prepare(&*disk, dir, 1, &options, 0)?),
-        };
+        UnopenedLog::read(disk, dir, options)?.open(snapshot, lock)
+    }
+
+    /// Continues a log whose files are as `scan` describes them.
+    pub(super) fn resume(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+        scan: Scan,
+        snapshot: Position,
+        lock: Box<dyn DiskLock>,
+    ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
         let Scan {
             mut recovered,
             mut info,
@@ -186,6 +141,7 @@ impl Wal {
             offset,
             next: open.next().map_or(Next::Missing, Next::Ready),
             preparer: None,
+            written_before: (0, 0),
             lsn_next,
             prev_crc,
             frame: FrameBuffer::default(),
@@ -198,7 +154,7 @@ impl Wal {
             stats: Arc::default(),
             _lock: lock,
         };
-        wal.stats.set_segments(&wal.held, wal.options.segment_bytes);
+        wal.report_segments();
         wal.continue_after(snapshot, &mut recovered, &mut info)?;
         recovered.suspect = wal.shape.suspect();
         Ok((wal, recovered, info))
@@ -377,7 +333,7 @@ impl Wal {
             self.held.pop_front();
         }
         if self.held.len() < held {
-            self.stats.set_segments(&self.held, self.options.segment_bytes);
+            self.report_segments();
         }
         Ok(held - self.held.len())
     }
@@ -517,7 +473,7 @@ impl Wal {
             synced.map_err(|source| WalError::io("sync the log", path, source))?;
         }
         self.stats.synced(bytes.len() as u64, before.elapsed());
-        if bytes.len() as u64 >= LARGE_FRAME_BYTES {
+        if bytes.len() as u64 >= self.options.large_frame_bytes() {
             // Only a restart reads the log, and the next frame can reuse this memory.
             let _ = file.forget_cache();
         }
@@ -544,7 +500,10 @@ impl Wal {
         let number = self.current.number + 1;
         self.current = match mem::replace(&mut self.next, Next::Missing) {
             Next::Ready(segment) => segment,
-            Next::Missing => Segment::prepare(&*self.disk, &self.dir, number, &self.options, 0)?,
+            Next::Missing => {
+                let order = self.order_next();
+                Segment::prepare(&*self.disk, &self.dir, order, &self.options, 0)?
+            }
             Next::Requested => match self.preparer.as_ref().and_then(Preparer::take) {
                 Some(segment) => segment?,
                 None => {
@@ -557,7 +516,7 @@ impl Wal {
         };
         assert_eq!(self.current.number, number, "segments are numbered without gaps");
         self.held.push_back(HeldSegment { number, index_max: 0 });
-        self.stats.set_segments(&self.held, self.options.segment_bytes);
+        self.report_segments();
         self.offset = self.current.first_frame_at();
         self.request_next();
         Ok(())
@@ -571,14 +530,48 @@ impl Wal {
             "segment {number} holds frames, and must not be replaced"
         );
         let frame_bytes = self.frame.extent_bytes(self.options.align_bytes as usize) as u64;
-        self.current = Segment::prepare(&*self.disk, &self.dir, number, &self.options, frame_bytes)?;
+        let order = Order {
+            number,
+            expects_large_frames: true,
+        };
+        self.current = Segment::prepare(&*self.disk, &self.dir, order, &self.options, frame_bytes)?;
         self.offset = self.current.first_frame_at();
         Ok(())
     }
 
+    /// Publishes the segments that the log holds. The thread that allocates segments also measures the disk, so that no measurement
+    /// counts the space of one twice.
+    fn report_segments(&self) {
+        self.stats.set_segments(&self.held, self.options.segment_bytes);
+        if self.preparer.is_none() {
+            self.measure_disk();
+        }
+    }
+
+    /// Measures the disk of a log that has no thread to do so.
+    pub(crate) fn measure_disk(&self) {
+        self.stats.set_measured(Measured::of(&*self.disk, &self.dir));
+    }
+
+    /// The order for the next segment, by the frames since the last order.
+    fn order_next(&mut self) -> Order {
+        let now = self.stats.snapshot();
+        let (syncs, bytes) = mem::replace(&mut self.written_before, (now.syncs, now.bytes));
+        let average_bytes = (now.bytes - bytes).checked_div(now.syncs - syncs);
+        Order {
+            number: self.current.number + 1,
+            expects_large_frames: average_bytes
+                .is_some_and(|bytes| bytes >= self.options.large_frame_bytes()),
+        }
+    }
+
     fn request_next(&mut self) {
-        if let (Some(preparer), Next::Missing) = (&mut self.preparer, &self.next) {
-            preparer.prepare(self.current.number + 1);
+        if self.preparer.is_none() || !matches!(self.next, Next::Missing) {
+            return;
+        }
+        let order = self.order_next();
+        if let Some(preparer) = &mut self.preparer {
+            preparer.prepare(order);
             preparer.report_usage(self.offset);
             self.next = Next::Requested;
         }

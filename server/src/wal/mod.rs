@@ -53,6 +53,7 @@ mod contents;
 mod error;
 pub mod frame;
 mod log;
+mod options;
 mod prepare;
 mod rebuild;
 mod record;
@@ -64,16 +65,21 @@ mod space;
 mod spares;
 mod stats;
 mod thread;
+mod unopened;
 mod verdict;
 
 pub(crate) use contents::Contents;
 pub use error::{Corruption, WalError};
-pub use log::{Wal, WalOptions};
+pub use log::Wal;
+pub use options::WalOptions;
 pub(crate) use recover::read_file;
 pub use recover::{Cut, RecoveryInfo};
 #[cfg(feature = "faults")]
 pub(crate) use segment::number_of;
 pub use shape::Violation;
 pub(crate) use space::LogSpace;
+#[cfg(test)]
+pub(crate) use space::Measured;
 pub use stats::{WalStats, WalStatsSnapshot};
 pub use thread::{WalHandle, WalThread};
+pub(crate) use unopened::UnopenedLog;

@@ -11,9 +11,9 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::error::WalError;
-use super::log::WalOptions;
-use super::segment::{CHUNK_BYTES, Segment, UnfinishedSegment, unfinished_name};
-use super::space::free_bytes;
+use super::options::WalOptions;
+use super::segment::{CHUNK_BYTES, Order, Segment, UnfinishedSegment, unfinished_name};
+use super::space::Measured;
 use super::spares::Spares;
 use super::stats::WalStats;
 use crate::disk::Disk;
@@ -27,16 +27,6 @@ const SPARES_IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// Chunk size for zeros that no commit waits for yet. Larger chunks are used to catch up.
 pub(super) const FILL_STEP_BYTES: u64 = 128 << 10;
-
-/// The size from which a frame is large.
-pub(super) const LARGE_FRAME_BYTES: u64 = 256 << 10;
-
-/// A segment to prepare.
-#[derive(Clone, Copy)]
-struct Order {
-    number: u64,
-    expects_large_frames: bool,
-}
 
 /// A message to the thread.
 enum Command {
@@ -55,8 +45,6 @@ pub(super) struct Preparer {
     spares: Arc<Spares>,
     /// The last reported usage of the current segment.
     used_bytes: u64,
-    /// The syncs and bytes of the log at the last request for a segment.
-    written_before: (u64, u64),
 }
 
 impl Preparer {
@@ -88,20 +76,13 @@ impl Preparer {
             stats,
             spares,
             used_bytes: 0,
-            written_before: (0, 0),
         }
     }
 
-    /// Requests segment `number`.
-    pub(super) fn prepare(&mut self, number: u64) {
+    /// Requests a segment.
+    pub(super) fn prepare(&mut self, order: Order) {
         self.used_bytes = 0;
-        let now = self.stats.snapshot();
-        let (syncs, bytes) = std::mem::replace(&mut self.written_before, (now.syncs, now.bytes));
-        let average_bytes = (now.bytes - bytes).checked_div(now.syncs - syncs);
-        self.send(Command::Segment(Order {
-            number,
-            expects_large_frames: average_bytes.is_some_and(|bytes| bytes >= LARGE_FRAME_BYTES),
-        }));
+        self.send(Command::Segment(order));
     }
 
     /// Where released segments go, unless the disk needs their space.
@@ -225,8 +206,7 @@ impl Worker {
     }
 
     fn prepare(&self, order: Order, used_bytes: &mut u64) -> Result<Result<Segment, WalError>, Closed> {
-        let number = order.number;
-        let unfinished = self.dir.join(unfinished_name(number));
+        let unfinished = self.dir.join(unfinished_name(order.number));
         let segment_bytes = self.options.segment_bytes;
         let disk = &*self.disk;
         let recycled = if order.expects_large_frames {
@@ -235,20 +215,16 @@ impl Worker {
         } else {
             self.spares.take(&unfinished, segment_bytes)
         };
-        let begun =
-            UnfinishedSegment::begin(disk, unfinished, recycled, number, segment_bytes, &self.options);
+        let begun = UnfinishedSegment::begin(disk, unfinished, recycled, order, segment_bytes, &self.options);
         if !self.stats.keeps_spares() {
             self.spares.clear();
         }
-        self.stats.set_free_bytes(free_bytes(&self.dir));
+        self.stats.set_measured(Measured::of(disk, &self.dir));
         let mut filling = match begun {
             Ok(filling) => filling,
             Err(error) => return Ok(Err(error)),
         };
         self.stats.preparation_synced();
-        if order.expects_large_frames {
-            filling.skip_zeros();
-        }
         while !filling.is_full() {
             // When the log is closed, the incomplete file stays until the next start: it proves that the segment before
             // it must exist.

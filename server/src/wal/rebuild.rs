@@ -10,7 +10,8 @@ use std::path::Path;
 
 use super::error::WalError;
 use super::frame::{FrameBuffer, FramePosition};
-use super::log::{HeldSegment, WalOptions};
+use super::log::HeldSegment;
+use super::options::WalOptions;
 use super::recover::{Rebuild, Scan, read_file};
 use super::segment;
 use crate::disk::Disk;

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use super::error::{Corruption, WalError};
 use super::frame::Lsn;
-use super::log::{HeldSegment, WalOptions};
+use super::log::HeldSegment;
+use super::options::WalOptions;
 use super::rebuild;
 use super::scanner::Scanner;
 use super::segment::{self, Segment};

@@ -6,7 +6,8 @@ use super::error::{Corruption, WalError};
 use super::frame::{
     self, FrameHeader, HEADER_BYTES, Lsn, SECTOR_BYTES, is_zero, len_without_zeros, zero_sectors,
 };
-use super::log::{HeldSegment, WalOptions};
+use super::log::HeldSegment;
+use super::options::WalOptions;
 use super::record::{self, Checkpoint, Record};
 use super::recover::{Bounds, Cut, Rebuild, Scan, ZeroOut, read_whole_into};
 use super::segment::{self, BadHeader, Segment};

@@ -13,12 +13,11 @@
 //! Frames start at multiples of `align_bytes`, the first one at `align_bytes`. If there is room before it, a copy of
 //! the header follows in the next sector.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::WalError;
 use super::frame::{SECTOR_BYTES, u32_at, u64_at};
-use super::log::WalOptions;
+use super::options::WalOptions;
 use crate::disk::{Disk, DiskFile};
 
 /// The log format that this program writes and reads.
@@ -42,6 +41,23 @@ pub(super) struct Segment {
     pub(super) file: Box<dyn DiskFile>,
     pub(super) segment_bytes: u64,
     pub(super) align_bytes: usize,
+}
+
+/// A segment to prepare.
+#[derive(Clone, Copy)]
+pub(super) struct Order {
+    pub(super) number: u64,
+    /// The segment is to be a new file whose zeros are not written.
+    pub(super) expects_large_frames: bool,
+}
+
+impl Order {
+    pub(super) fn zero_filled(number: u64) -> Order {
+        Order {
+            number,
+            expects_large_frames: false,
+        }
+    }
 }
 
 /// Why a segment header was rejected.
@@ -96,12 +112,12 @@ pub(super) fn is_unfinished(name: &str) -> bool {
 }
 
 impl Segment {
-    /// Creates segment `number`, complete and durable, with room for a frame of `frame_bytes`. Replaces an existing
+    /// Creates a segment, complete and durable, with room for a frame of `frame_bytes`. Replaces an existing
     /// one, which must be empty.
     pub(super) fn prepare(
         disk: &dyn Disk,
         dir: &Path,
-        number: u64,
+        order: Order,
         options: &WalOptions,
         frame_bytes: u64,
     ) -> Result<Segment, WalError> {
@@ -109,8 +125,8 @@ impl Segment {
         let segment_bytes = options
             .segment_bytes
             .max((frame_bytes + align).next_multiple_of(align));
-        let unfinished = dir.join(unfinished_name(number));
-        zero_filled(disk, &unfinished, segment_bytes, number, options)?.finish(dir)
+        let unfinished = dir.join(unfinished_name(order.number));
+        zero_filled(disk, &unfinished, segment_bytes, order, options)?.finish(dir)
     }
 
     /// Creates a copy of this segment with only `data` and then `next`, durable except for its name: see
@@ -129,7 +145,14 @@ impl Segment {
             .max(len.next_multiple_of(self.align_bytes as u64));
         let mut options = options.clone();
         options.align_bytes = u32::try_from(self.align_bytes).expect("it was a u32");
-        let file = zero_filled(disk, unfinished, segment_bytes, self.number, &options)?.seal()?;
+        let file = zero_filled(
+            disk,
+            unfinished,
+            segment_bytes,
+            Order::zero_filled(self.number),
+            &options,
+        )?
+        .seal()?;
         let first = self.align_bytes;
         file.write_all_at(data.get(first..).unwrap_or_default(), first as u64)
             .and_then(|()| file.write_all_at(next, data.len() as u64))
@@ -175,7 +198,6 @@ pub(super) struct UnfinishedSegment<'a> {
     file: Box<dyn DiskFile>,
     number: u64,
     segment_bytes: u64,
-    is_recycled: bool,
     filled_bytes: u64,
 }
 
@@ -185,27 +207,31 @@ impl<'a> UnfinishedSegment<'a> {
         disk: &'a dyn Disk,
         path: PathBuf,
         recycled: Option<Box<dyn DiskFile>>,
-        number: u64,
+        order: Order,
         segment_bytes: u64,
         options: &'a WalOptions,
     ) -> Result<UnfinishedSegment<'a>, WalError> {
-        let is_recycled = recycled.is_some();
+        let skips_zeros = order.expects_large_frames && recycled.is_none();
         let file = recycled
             .map_or_else(|| disk.create(&path), Ok)
             .map_err(|source| WalError::io("create the log segment", &path, source))?;
-        let filling = UnfinishedSegment {
+        let mut filling = UnfinishedSegment {
             disk,
             options,
             path,
             file,
-            number,
+            number: order.number,
             segment_bytes,
-            is_recycled,
             filled_bytes: 0,
         };
         let dir = filling.path.parent().unwrap_or(Path::new("."));
         match sync_names(disk, dir).and_then(|()| filling.file.allocate(segment_bytes)) {
-            Ok(()) => Ok(filling),
+            Ok(()) => {
+                if skips_zeros {
+                    filling.skip_zeros();
+                }
+                Ok(filling)
+            }
             Err(source) => {
                 let failed = WalError::io("reserve space for the log segment", &filling.path, source);
                 filling.discard();
@@ -236,11 +262,10 @@ impl<'a> UnfinishedSegment<'a> {
         Ok(())
     }
 
-    /// Takes a file that is not recycled as filled, since it reads as zeros. Unless the file system has not reserved its space: then
+    /// Takes a new file as filled, since it reads as zeros. Unless the file system has not reserved its space: then
     /// only writing them shows in time that the disk is full.
-    pub(super) fn skip_zeros(&mut self) {
-        let reserved_bytes = std::fs::metadata(&self.path).map_or(0, |file| file.blocks() * 512);
-        if !self.is_recycled && reserved_bytes >= self.segment_bytes {
+    fn skip_zeros(&mut self) {
+        if self.disk.reserved_bytes(&self.path) >= self.segment_bytes {
             self.filled_bytes = self.segment_bytes;
         }
     }
@@ -294,15 +319,15 @@ fn sync_names(disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// Creates a segment completely filled with zeros.
+/// Creates a segment that reads as zeros.
 fn zero_filled<'a>(
     disk: &'a dyn Disk,
     path: &Path,
     segment_bytes: u64,
-    number: u64,
+    order: Order,
     options: &'a WalOptions,
 ) -> Result<UnfinishedSegment<'a>, WalError> {
-    let mut filling = UnfinishedSegment::begin(disk, path.to_owned(), None, number, segment_bytes, options)?;
+    let mut filling = UnfinishedSegment::begin(disk, path.to_owned(), None, order, segment_bytes, options)?;
     while !filling.is_full() {
         if let Err(error) = filling.fill(CHUNK_BYTES) {
             filling.discard();

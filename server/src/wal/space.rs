@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use nix::sys::statvfs::statvfs;
-
+use crate::disk::Disk;
 use crate::raft::Index;
 
 /// The disk space of a log at one moment. The default describes a log of one segment on a disk of unknown size.
@@ -12,11 +11,15 @@ pub(crate) struct LogSpace {
     pub(crate) segment_bytes: u64,
     /// For each segment before the current one, oldest first: the index that must be released to remove it.
     pub(crate) removable_at: Vec<Index>,
-    /// The free space of the file system when a segment was last allocated.
-    pub(crate) free_bytes: Option<u64>,
+    /// The latest measurement of the file system.
+    pub(crate) measured: Option<Measured>,
 }
 
 impl LogSpace {
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        self.measured.map(|measured| measured.free_bytes)
+    }
+
     /// The bytes that releasing the entries up to `index` frees.
     pub(crate) fn bytes_up_to(&self, index: Index) -> u64 {
         self.segments_up_to(index) as u64 * self.segment_bytes
@@ -34,13 +37,16 @@ impl LogSpace {
     }
 }
 
-/// The space that this process may still use on the file system of `dir`.
-pub(super) fn free_bytes(dir: &Path) -> Option<u64> {
-    let found = statvfs(dir).ok().filter(|found| found.blocks() > 0)?;
-    #[allow(clippy::useless_conversion, reason = "the types differ between platforms")]
-    let (blocks, block_bytes) = (
-        u64::from(found.blocks_available()),
-        u64::from(found.fragment_size()),
-    );
-    Some(blocks.saturating_mul(block_bytes))
+/// The file system of a log at one moment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Measured {
+    pub(crate) free_bytes: u64,
+}
+
+impl Measured {
+    /// `None` if the disk does not tell its size.
+    pub(super) fn of(disk: &dyn Disk, dir: &Path) -> Option<Measured> {
+        let free_bytes = disk.free_bytes(dir)?;
+        Some(Measured { free_bytes })
+    }
 }

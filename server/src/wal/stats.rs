@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::log::HeldSegment;
-use super::space::LogSpace;
+use super::space::{LogSpace, Measured};
 
 /// Buckets of the sync histogram: one for each of [`WalStats::SYNC_BOUNDS`], and one for longer syncs.
 const BUCKETS: usize = WalStats::SYNC_BOUNDS.len() + 1;
@@ -113,8 +113,8 @@ impl WalStats {
         (space.removable_at, space.segment_bytes) = (removable_at.collect(), segment_bytes);
     }
 
-    pub(super) fn set_free_bytes(&self, bytes: Option<u64>) {
-        self.locked_space().free_bytes = bytes;
+    pub(super) fn set_measured(&self, measured: Option<Measured>) {
+        self.locked_space().measured = measured;
     }
 
     fn locked_space(&self) -> MutexGuard<'_, LogSpace> {

@@ -337,13 +337,13 @@ mod tests {
         append(&handle, &reports, 1..10, 300 << 10);
         let steps = append(&handle, &reports, 10..40, 300 << 10);
         assert!((9..=11).contains(&steps), "{steps} steps for ten segments");
-        let steps = append(&handle, &reports, 40..140, 100 << 10);
+        let steps = append(&handle, &reports, 40..880, 8 << 10);
         assert!(steps >= 16, "{steps} steps for ten segments");
-        append(&handle, &reports, 140..151, 300 << 10);
+        append(&handle, &reports, 880..891, 300 << 10);
         handle.shutdown();
 
-        let (_, recovered, info) = open(Position { term: 1, index: 149 });
+        let (_, recovered, info) = open(Position { term: 1, index: 889 });
         assert_eq!((info.damage, recovered.suspect), (None, None));
-        assert_eq!(recovered.entries.last().unwrap().payload, vec![151; 300 << 10]);
+        assert_eq!(recovered.entries.last().unwrap().payload, vec![123; 300 << 10]);
     }
 }

@@ -4,17 +4,17 @@
 //! its clocks and tells it when a disk write is done.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use record::{Nanos, NodeLog, NodeSample, Role};
-use server::kv::{Frozen, Store};
+use server::kv::Frozen;
 use server::raft::{
     Change, Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
 };
 use server::replica::{Clocks, Effects, PeerInfo, PendingRequest, Replica, RequestIds};
 use server::simulation::WatchCursor;
-use server::simulation::internal::report_log_space;
+use server::simulation::internal::{CommitRecord, LOG_DIR, Storage, report_log_space, start};
 use server::snapshot::{SnapshotDir, Stored};
 use server::wal::{Wal, WalError, WalOptions};
 
@@ -31,9 +31,7 @@ pub(super) use config::NodeConfig;
 pub use config::election_timeout_ms;
 
 /// Size of a log segment: small, so that even short runs fill several.
-const SEGMENT_BYTES: u64 = 256 << 10;
-const LOG: &str = "wal";
-const SNAPSHOTS: &str = "snapshots";
+pub(super) const SEGMENT_BYTES: u64 = 256 << 10;
 
 /// The types of pending requests.
 struct Tickets;
@@ -56,6 +54,7 @@ pub(super) struct Node {
     effects: Option<Box<Effects<Tickets>>>,
     /// The latest reading of the node's clocks.
     now: Clocks,
+    disk: SimDisk,
     wal: Wal,
     snapshots: SnapshotDir,
     newest: Option<Stored>,
@@ -98,11 +97,12 @@ pub(super) struct RecoveryInfo {
     pub(super) repaired: bool,
 }
 
-fn options(name: &str) -> WalOptions {
+fn options(config: &NodeConfig) -> WalOptions {
     WalOptions {
         segment_bytes: SEGMENT_BYTES,
         align_bytes: 512,
-        ..WalOptions::new(name)
+        only_copy: config.voters == 1,
+        ..WalOptions::new(&*config.name)
     }
 }
 
@@ -113,19 +113,6 @@ impl Node {
         config: NodeConfig,
         batches: bool,
     ) -> Result<(Node, RecoveryInfo), String> {
-        let explain = |error: &dyn std::error::Error| record::with_causes(error);
-        let disk: Arc<SimDisk> = Arc::new(disk.clone());
-        let (snapshots, found) =
-            SnapshotDir::open(disk.clone(), Path::new(SNAPSHOTS)).map_err(|error| explain(&error))?;
-        let (newest, store) = match found.newest {
-            Some((stored, store)) => (Some(stored), store),
-            None => (None, Store::default()),
-        };
-        let snapshot = newest
-            .as_ref()
-            .map(|newest| newest.meta.clone())
-            .unwrap_or_default();
-        let options = options(&config.name);
         let own_id = NodeId::of(&config.name);
         let core_config = Config {
             id: own_id,
@@ -133,21 +120,36 @@ impl Node {
             seed: config.seed,
             ..config.core.clone()
         };
-        let (wal, mut recovered, info) =
-            Wal::open(disk, Path::new(LOG), options, snapshot.last).map_err(|error| explain(&error))?;
-        let last = snapshot.last;
-        recovered.snapshot = snapshot;
+        let committed = disk.read_committed();
+        let (core, storage) = start(
+            Arc::new(disk.clone()),
+            committed.as_deref(),
+            options(&config),
+            core_config,
+        )
+        .map_err(|error| record::with_causes(&error))?;
+        let Storage {
+            wal,
+            snapshots,
+            newest,
+            store,
+            found: info,
+            had_damaged_snapshot,
+            ..
+        } = storage;
+        let last = newest.as_ref().map(|newest| newest.meta.last).unwrap_or_default();
         let recovery = RecoveryInfo {
             truncated: info.cut.is_some(),
             damaged: info.damage.is_some(),
-            repaired: info.mended > 0 || !found.damaged.is_empty(),
+            repaired: info.mended > 0 || had_damaged_snapshot,
         };
         let limits = config.snapshots;
         let node = Node {
             config,
-            replica: Replica::new(own_id, Core::new(core_config, recovered), store, last, limits),
+            replica: Replica::new(own_id, core, store, last, limits),
             effects: None,
             now: Clocks::default(),
+            disk: disk.clone(),
             wal,
             snapshots,
             newest,
@@ -188,6 +190,10 @@ impl Node {
         self.replica.set_time(self.now);
         report_log_space(&mut self.replica, &self.wal);
         self.replica.tick(self.disk_full);
+        if let Some(record) = CommitRecord::of(self.core()) {
+            self.disk
+                .write_committed(record, self.now.monotonic.as_nanos() as Nanos);
+        }
         self.after_input(actions);
     }
 
@@ -377,8 +383,8 @@ impl Node {
             let entries = self.queue.iter().flat_map(|io| io.entries.iter());
             actions.write = Some(entries.map(|entry| entry.payload.len() + 32).sum());
         }
-        // The log must record a snapshot before it deletes the entries that the snapshot replaces.
-        if self.queue.is_empty()
+        // The log must record a snapshot before it deletes the entries that the snapshot replaces, unless it waits for their space.
+        if (self.queue.is_empty() || self.disk_full)
             && let Some(index) = self.release.take()
         {
             let _ = self.wal.release(index);
@@ -431,7 +437,7 @@ impl Node {
 
     /// Directory of the log.
     pub(super) fn log_dir() -> PathBuf {
-        PathBuf::from(LOG)
+        PathBuf::from(LOG_DIR)
     }
 }
 

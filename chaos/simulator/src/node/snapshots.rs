@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
+use server::simulation::internal::measure_disk;
 use server::snapshot::{Incoming, Stored};
 
 use super::{Actions, AdminReply, AdminRequest, Node, SnapshotError, Tickets, consume};
@@ -59,6 +60,7 @@ impl Node {
                     .and_then(|()| incoming.finish())
                     .map_err(|error| record::with_causes(&error))
             });
+        measure_disk(&self.wal);
         let (stored, loaded) = arrived.map_err(|_| SnapshotError::Disk)?;
         let meta = stored.meta.clone();
         let installed = self.replica.install_snapshot(from, term, meta, loaded.store);
@@ -104,6 +106,7 @@ impl Node {
             .snapshots
             .write_if_needed(self.newest.as_ref(), &frozen, meta);
         drop(frozen);
+        measure_disk(&self.wal);
         let taken = match &written {
             Ok(Some(_)) => SnapshotResult::Written(last),
             Ok(None) => SnapshotResult::UpToDate,

@@ -1,0 +1,104 @@
+//! A log that has been read and checked, and not changed: the caller can still refuse to start.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::error::{Corruption, WalError};
+use super::log::Wal;
+use super::options::WalOptions;
+use super::recover::{self, RecoveryInfo, Scan};
+use super::segment::{Order, Segment};
+use crate::disk::{Disk, DiskLock};
+use crate::raft::{Entry, Position, Recovered};
+
+/// See the module documentation.
+pub(crate) struct UnopenedLog {
+    disk: Arc<dyn Disk>,
+    dir: PathBuf,
+    options: WalOptions,
+    /// `None` if there is no log yet.
+    scan: Option<Scan>,
+}
+
+impl UnopenedLog {
+    /// Reads the log in `dir`, whose lock the caller holds.
+    pub(crate) fn read(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+    ) -> Result<UnopenedLog, WalError> {
+        options.check()?;
+        let scan = recover::scan(&*disk, dir, &options)?;
+        Ok(UnopenedLog {
+            disk,
+            dir: dir.to_owned(),
+            options,
+            scan,
+        })
+    }
+
+    /// See [`WalOptions::only_copy`].
+    pub(crate) fn is_only_copy(&self) -> bool {
+        self.options.only_copy
+    }
+
+    /// The intact entries.
+    pub(crate) fn entries(&self) -> &[Entry] {
+        self.scan.as_ref().map_or(&[], |scan| &scan.recovered.entries)
+    }
+
+    /// The position of the last intact entry.
+    pub(crate) fn end(&self) -> Position {
+        self.scan
+            .as_ref()
+            .map(|scan| scan.shape.end())
+            .unwrap_or_default()
+    }
+
+    /// Up to where the log itself knows that entries are missing, after damage now or earlier.
+    pub(crate) fn suspect(&self) -> Option<Position> {
+        let scan = self.scan.as_ref()?;
+        let damaged = scan.rebuild.as_ref().map(|rebuild| rebuild.bounds.end);
+        scan.shape.suspect().max(damaged)
+    }
+
+    /// Repairs or creates the files, as [`Wal::open`] describes.
+    pub(crate) fn open(
+        self,
+        snapshot: Position,
+        lock: Box<dyn DiskLock>,
+    ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
+        let UnopenedLog {
+            disk,
+            dir,
+            options,
+            scan,
+        } = self;
+        let scan = match scan {
+            Some(mut scan) => {
+                if held_out!(H30)
+                    && let Some(cut) = &scan.info.cut
+                {
+                    return Err(WalError::Corrupt(Box::new(Corruption {
+                        path: cut.path.clone(),
+                        offset_bytes: cut.offset_bytes,
+                        frame: cut.frame,
+                        index_first: scan.shape.end().index + 1,
+                        index_last: None,
+                        what: "the frame is incomplete".to_owned(),
+                    })));
+                }
+                scan.clean(&*disk, &dir, &options)?;
+                scan
+            }
+            None => Scan::empty(Segment::prepare(
+                &*disk,
+                &dir,
+                Order::zero_filled(1),
+                &options,
+                0,
+            )?),
+        };
+        Wal::resume(disk, &dir, options, scan, snapshot, lock)
+    }
+}
