@@ -203,7 +203,6 @@ fn idle(nodes: usize, seed: u64) -> (Plan, Simulation) {
 }
 
 #[test]
-#[should_panic = "seeds fail"]
 fn a_single_node_that_refuses_to_start_has_changed_nothing() {
     with_seeds(10, |seed| {
         let (_, mut simulation) = idle(1, seed);
@@ -225,7 +224,6 @@ fn a_single_node_that_refuses_to_start_has_changed_nothing() {
 }
 
 #[test]
-#[should_panic = "seeds fail"]
 fn a_node_that_starts_keeps_what_is_left_of_a_frame_with_or_without_a_commit_index() {
     with_seeds(10, |seed| {
         let (plan, mut simulation) = idle(3, seed);
@@ -246,7 +244,6 @@ fn a_node_that_starts_keeps_what_is_left_of_a_frame_with_or_without_a_commit_ind
 }
 
 #[test]
-#[should_panic = "seeds fail"]
 fn one_disk_that_drops_synced_writes_loses_no_acknowledged_write() {
     with_seeds(10, |seed| {
         let mut simulation = start(&USUAL, seed);

@@ -110,10 +110,10 @@ impl Core {
         })
     }
 
-    /// Continues with the commit index from before a restart. If the log lacks that entry, the disk has lost synced writes, and the node
-    /// starts to recover; `lost_commit` keeps the entry, which every later leader must have. Returns true for such a loss, unless it was
-    /// known.
-    pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) -> bool {
+    /// Continues with the commit index from before a restart. If the log lacks that entry, `lost_commit` keeps it: every later leader must
+    /// have it. It is only a lower bound of what is lost, so the caller must also [mark the loss](Core::mark_state_lost), unless the log
+    /// knows its extent.
+    pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) {
         let has_entry = self.log.term_at(last.index) == Some(last.term);
         if known_in > self.term() {
             // The disk has lost this term, and with it any vote in it. A vote for itself keeps the node from giving another.
@@ -126,6 +126,5 @@ impl Core {
             self.log.commit_to(kept.index);
         }
         self.lost_commit = (!has_entry && last.index > self.log.commit()).then_some(last);
-        self.lost_commit.is_some() && self.recover_until(last)
     }
 }

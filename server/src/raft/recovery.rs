@@ -4,8 +4,8 @@ use super::core::{Core, Role};
 use super::types::{Index, Position};
 
 impl Core {
-    /// Marks an unknown part of this node's acknowledged state as lost, because its disk was emptied or restored from an older
-    /// copy. Until a leader has restored its log, the node neither votes nor leads.
+    /// Marks an unknown part of this node's acknowledged state as lost, because its disk has dropped synced writes, or was emptied or
+    /// restored from an older copy. Until a leader has restored its log, the node neither votes nor leads.
     ///
     /// One loss remains: a vote given in a term later than that leader's. It only matters to an election that started before this
     /// node came back, and elections do not last that long.
@@ -40,15 +40,13 @@ impl Core {
         self.recover_until(Position { term, ..confirmed });
     }
 
-    /// Starts to recover, or extends the recovery, until the log has this entry again. Returns false if that changes nothing.
-    pub(super) fn recover_until(&mut self, lost: Position) -> bool {
+    /// Starts to recover, or extends the recovery, until the log has this entry again.
+    fn recover_until(&mut self, lost: Position) {
         let until = self.recovering_until.unwrap_or_default().max(lost);
-        let is_new = self.recovering_until != Some(until) && !mutant!(M46);
-        if is_new {
+        if self.recovering_until != Some(until) && !mutant!(M46) {
             self.recovering_until = Some(until);
             (self.recovery_is_new, self.recovery_is_done) = (true, false);
         }
-        is_new
     }
 
     /// Whether this node [has lost state](Core::mark_state_lost), and that fact is on its disk.

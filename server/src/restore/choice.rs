@@ -63,9 +63,9 @@ pub(super) fn choose(
     let chosen = candidates.remove(at);
     if chosen.history.has_unknown_loss && !accept_data_loss {
         return Err(RestoreError::Usage(format!(
-            "the node of {} has lost an unknown number of acknowledged writes: its directory is an older copy, or was being \
-             refilled. Name the directories of all remaining nodes and your newest backup, and the best one is chosen. If there is \
-             no other, add --accept-data-loss",
+            "the node of {} has lost an unknown number of acknowledged writes: its disk has dropped writes, or its directory is an \
+             older copy or was being refilled. Name the directories of all remaining nodes and your newest backup, and the best one is \
+             chosen. If there is no other, add --accept-data-loss",
             chosen.path.display()
         )));
     }

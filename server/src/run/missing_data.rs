@@ -9,11 +9,11 @@ use super::NodeError;
 use crate::config::Args;
 use crate::damage_report::{self, DamageReport};
 use crate::identity::Identity;
-use crate::raft::Position;
+use crate::raft::Committed;
 use crate::restore::{RESTORED_FILE, UNFINISHED_FILE};
 use crate::snapshot::{self, SnapshotError};
 use crate::transport::DataDir;
-use crate::wal::{Corruption, WalError};
+use crate::wal::{Corruption, Cut, UnopenedLog, WalError};
 
 /// Refuses the directory of a restore that has not finished, whatever is in it by now.
 pub(super) fn check_restore_finished(home: &DataDir) -> Result<(), NodeError> {
@@ -60,31 +60,52 @@ pub(super) fn check_nothing_is_lost(
     ))
 }
 
-/// Reports a log that ends at `last` and lacks an entry that was `committed` and synced. Only other nodes can give that back.
-pub(super) fn report_lost_entries(
+/// Reports a log that lacks the entry or the term that was `committed` and synced. Only other nodes can give that back.
+pub(super) fn report_dropped_writes(
     home: &DataDir,
-    committed: Position,
-    last: Position,
-    only_copy: bool,
+    committed: Committed,
+    log: &UnopenedLog,
+    incomplete: Option<&Cut>,
 ) -> Result<(), NodeError> {
+    let (had, last) = (committed.last, log.end());
+    let missing = if last >= had && log.term() < committed.known_in {
+        format!(
+            "acknowledged entries may be lost: by the file `committed`, the log was in term {}, but it ends in term {}",
+            committed.known_in,
+            log.term()
+        )
+    } else {
+        format!(
+            "acknowledged entries are lost: by the file `committed`, the log had entry {} of term {}, but it ends at entry {} of term {}",
+            had.index, had.term, last.index, last.term
+        )
+    };
+    let place = incomplete.map_or_else(String::new, |cut| {
+        format!(
+            ", before an incomplete frame at byte {} of {}",
+            cut.offset_bytes,
+            cut.path.display()
+        )
+    });
     let loss = format!(
-        "acknowledged entries are lost: by the file `committed`, the log had entry {} of term {}, but it ends at entry {} of term {}. \
-         The disk has dropped synced writes, or files were restored from an older copy",
-        committed.index, committed.term, last.index, last.term
+        "{missing}{place}. The disk has dropped synced writes, or files were restored from an older copy"
     );
-    if only_copy {
+    if log.is_only_copy() {
         let remedy = if last.index == 0 {
             "What to do: move this directory away, and run `server restore` with a backup or, to accept the loss, start empty"
         } else {
             "What to do: run `server restore` with a backup or, to accept the loss, with this directory"
         };
-        return Err(refusal(home, format!("{loss}. {remedy}")));
+        return Err(refusal(
+            home,
+            format!("{loss}. The log and the snapshots are unchanged. {remedy}"),
+        ));
     }
     tracing::error!(
         dir = %home.dir.display(),
         { damage_report::FIELD } = %DamageReport::EntriesLost,
-        "{loss}. Until this node has that entry back, it votes only for candidates that have it. If no node has it, stop \
-         all nodes and run `server restore` with their directories"
+        "{loss}. It is not known how much is missing, so this node does not vote until a leader has sent it everything. If the \
+         others cannot elect one, stop all nodes and run `server restore` with their directories"
     );
     Ok(())
 }

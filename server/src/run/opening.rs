@@ -252,7 +252,7 @@ mod tests {
     use crate::disk::OsDisk;
     use crate::identity::with_checksum;
     use crate::kv::set_cluster_id_command;
-    use crate::raft::{Entry, EntryKind, HardState, Io, Member, Position, SnapshotMeta};
+    use crate::raft::{Committed, Entry, EntryKind, HardState, Io, Member, Position, SnapshotMeta};
     use crate::snapshot::SnapshotDir;
     use crate::wal::Wal;
 
@@ -352,7 +352,8 @@ mod tests {
         }
     }
 
-    fn open(dir: &Path, flags: &str) -> Result<(), NodeError> {
+    /// Returns up to where the node knows that it lacks entries.
+    fn open(dir: &Path, flags: &str) -> Result<Option<Position>, NodeError> {
         let line = format!("server --node-id node1 --port 1 {flags}");
         let args = Args::try_parse_from(line.split_whitespace()).unwrap();
         let home = || DataDir {
@@ -360,7 +361,8 @@ mod tests {
             dir: dir.to_owned(),
         };
         let mut opened = open_state(&args, &home(), "localhost:1")?;
-        open_members(&args, &mut opened, home(), None, None).map(drop)
+        open_members(&args, &mut opened, home(), None, None)?;
+        Ok(opened.core.suspect())
     }
 
     #[test]
@@ -468,6 +470,38 @@ mod tests {
                 "{flags}: {refused}"
             );
             assert!(fs::read(&segment).unwrap() == data, "{flags}");
+        }
+    }
+
+    #[test]
+    fn a_commit_index_that_the_log_cannot_account_for_is_a_loss_of_unknown_extent() {
+        // The log has three entries of term 1.
+        for (term, index, known_in, is_lost) in [
+            (1, 3, 1, false),
+            (1, 2, 1, false),
+            (1, 4, 1, true),
+            (2, 3, 2, true),
+            (1, 3, 2, true),
+        ] {
+            let committed = Committed {
+                last: Position { term, index },
+                known_in,
+            };
+            let start = |members, met, flags| {
+                let dir = tempfile::tempdir().unwrap();
+                write_data_dir(dir.path(), members, met);
+                fs::remove_dir_all(dir.path().join("snapshots")).unwrap();
+                fs::write(dir.path().join("committed"), evidence::committed_text(committed)).unwrap();
+                open(dir.path(), flags).map_err(|error| error.exit_code())
+            };
+            let member = start("node1 node2 node3", "node2", "--peers b:1,c:1");
+            assert_eq!(
+                member,
+                Ok(is_lost.then_some(Position::UNKNOWN_LOSS)),
+                "{committed:?}"
+            );
+            let single = start("node1", "", "--single-node");
+            assert_eq!(single.err(), is_lost.then_some(6), "{committed:?}");
         }
     }
 

@@ -1,11 +1,13 @@
 //! From the snapshots, the log and the commit index of a data directory to a Raft core. The simulator starts its nodes by this too.
+//!
+//! All three are read and compared before any of them is changed, so a start that is refused for a loss leaves the evidence as it was.
 
 use std::sync::Arc;
 
 use ctl::causes::causes;
 
 use super::NodeError;
-use super::missing_data::report_lost_entries;
+use super::missing_data::report_dropped_writes;
 use crate::damage_report::{self, DamageReport};
 use crate::disk::DiskLock;
 use crate::kv::{Store, cluster_id_of, first_unknown};
@@ -82,7 +84,7 @@ impl Startup<'_> {
     /// Compares the log with the commit index from before the restart, and opens the files for writing.
     pub(crate) fn finish(
         self,
-        log: UnopenedLog,
+        mut log: UnopenedLog,
         committed: Option<Committed>,
         config: Config,
     ) -> Result<(Core, Storage), NodeError> {
@@ -93,7 +95,11 @@ impl Startup<'_> {
             .as_ref()
             .map(|stored| stored.meta.clone())
             .unwrap_or_default();
-        let only_copy = log.is_only_copy();
+        let dropped = committed.filter(|committed| !log.accounts_for(*committed, snapshot.last));
+        if let Some(committed) = dropped {
+            let incomplete = log.note_dropped_writes();
+            report_dropped_writes(self.home, committed, &log, incomplete.as_ref())?;
+        }
         let (wal, mut recovered, found) = log.open(snapshot.last, self.lock)?;
         self.snapshots.tidy(self.newest.as_ref(), &self.damaged)?;
         report_repairs(&found);
@@ -110,16 +116,11 @@ impl Startup<'_> {
         recovered.snapshot = snapshot;
         let mut core = Core::new(config, recovered);
         if let Some(committed) = committed {
-            let term = core.term();
-            if core.restore_commit(committed) {
-                report_lost_entries(self.home, committed.last, core.last(), only_copy)?;
-            } else if core.term() > term {
-                tracing::error!(
-                    "the log is in term {term}, but by the file `committed` it was in term {}: the disk has dropped synced writes. This node \
-             goes on in that term without voting in it; check the disk",
-                    core.term()
-                );
-            }
+            core.restore_commit(committed);
+        }
+        if dropped.is_some() {
+            // The file `committed` lags behind, so this node may have acknowledged any number of later entries.
+            core.mark_state_lost();
         }
         let storage = Storage {
             wal,

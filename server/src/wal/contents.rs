@@ -100,6 +100,24 @@ impl Contents {
         (end == snapshot).then(|| &self.entries[at..])
     }
 
+    /// Takes an incomplete last frame for damage, and not for a torn write, if the log lacks an entry that was `committed` and synced.
+    pub(crate) fn compare_with_commit(&mut self, committed: Position) {
+        let end = self.end();
+        let is_missing = end.max(self.suspect.unwrap_or_default()) < committed;
+        self.damage
+            .extend(self.cut.take_if(|_| is_missing).map(|cut| {
+                Corruption {
+                    path: cut.path,
+                    offset_bytes: cut.offset_bytes,
+                    frame: cut.frame,
+                    index_first: end.index + 1,
+                    index_last: Some(committed.index),
+                    what: "sectors of the frame are missing, but by the file `committed` it had been synced"
+                        .to_owned(),
+                }
+            }));
+    }
+
     /// The position of the last readable entry.
     pub(crate) fn end(&self) -> Position {
         self.entries.last().map_or(self.base, Entry::position)

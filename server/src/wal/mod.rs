@@ -40,7 +40,8 @@
 //! # What it cannot detect
 //!
 //! No later frame confirms the newest one. If a whole sector of it is lost (reads as zeros again, after a lost write or
-//! a disk that lied about a sync), it looks like a torn write and is removed. Single damaged bytes are detected. If its
+//! a disk that lied about a sync), it looks like a torn write. It is removed, and a copy of it is kept. Only the
+//! node's file `committed` can tell the two apart, so a node compares that with the log before it opens it. Single damaged bytes are detected. If its
 //! first sector and all others are lost, no trace of it is left. (The first frame after removed segments is an
 //! exception: these are removed only once it is synced, so it is never taken for torn.) Nor can it detect that the
 //! newest segment was deleted together with the one in preparation after it. And a disk that tears writes *within* a
@@ -50,6 +51,7 @@
 //! [`Io`]: crate::raft::Io
 
 mod contents;
+mod copies;
 mod error;
 pub mod frame;
 mod log;

@@ -8,6 +8,7 @@
 
 use std::path::Path;
 
+use super::copies::keep_damaged_files;
 use super::error::WalError;
 use super::frame::{FrameBuffer, FramePosition};
 use super::log::HeldSegment;
@@ -23,11 +24,7 @@ pub(super) fn rebuild(
     dir: &Path,
     options: &WalOptions,
 ) -> Result<(), WalError> {
-    for path in &plan.damaged {
-        copy_damaged_file(disk, dir, path, plan.bounds.lsn)?;
-    }
-    disk.sync_dir(dir)
-        .map_err(|source| WalError::io("sync the directory", dir, source))?;
+    keep_damaged_files(disk, dir, &plan.damaged, plan.bounds.lsn)?;
 
     let shape = &mut scan.shape;
     shape
@@ -75,20 +72,4 @@ pub(super) fn rebuild(
     });
     scan.open.push(replacement);
     Ok(())
-}
-
-/// Copies a damaged file to a new name.
-fn copy_damaged_file(disk: &dyn Disk, dir: &Path, path: &Path, lsn: u64) -> Result<(), WalError> {
-    let name = path
-        .file_name()
-        .and_then(|name| name.to_str())
-        .unwrap_or("segment");
-    let aside = dir.join(format!("damaged-{lsn}-{name}"));
-    let copy = || -> std::io::Result<()> {
-        let data = read_file(&*disk.open(path)?)?;
-        let file = disk.create(&aside)?;
-        file.write_all_at(&data, 0)?;
-        file.sync_data()
-    };
-    copy().map_err(|source| WalError::io("keep the damaged file as", &aside, source))
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
+use super::copies::keep_cut;
 use super::error::{Corruption, WalError};
 use super::frame::Lsn;
 use super::log::HeldSegment;
@@ -11,7 +12,7 @@ use super::rebuild;
 use super::scanner::Scanner;
 use super::segment::{self, Segment};
 use super::shape::Shape;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::raft::{HardState, Position, Recovered};
 
 /// What was found when a log was opened.
@@ -64,6 +65,8 @@ pub(super) struct Scan {
     /// Segments of an abandoned log.
     pub(super) obsolete: Vec<PathBuf>,
     pub(super) ranges_to_zero: Vec<ZeroOut>,
+    /// Evidence from outside the log shows that these ranges had been synced.
+    pub(super) cut_was_synced: bool,
     /// The plan for damage that the node can recover from.
     pub(super) rebuild: Option<Rebuild>,
 }
@@ -190,6 +193,7 @@ impl Scan {
             unfinished: Vec::new(),
             obsolete: Vec::new(),
             ranges_to_zero: Vec::new(),
+            cut_was_synced: false,
             rebuild: None,
         }
     }
@@ -206,7 +210,7 @@ impl Scan {
         }
     }
 
-    /// Durably removes what was never acknowledged. Can be interrupted and repeated.
+    /// Durably removes what follows the intact frames, and keeps a copy of it. Can be interrupted and repeated.
     pub(super) fn clean(
         &mut self,
         disk: &dyn Disk,
@@ -220,11 +224,13 @@ impl Scan {
         for cut in &self.ranges_to_zero {
             let segment = self.open.iter().find(|s| s.number == cut.number);
             let segment = segment.expect("only open segments are cut");
-            let zeros =
-                vec![0; usize::try_from(cut.to - cut.from).expect("a part of a file read into memory")];
+            let len = usize::try_from(cut.to - cut.from).expect("a part of a file read into memory");
+            let data = read_up_to(&*segment.file, cut.from, len)
+                .map_err(|source| WalError::io("read", &segment.path, source))?;
+            keep_cut(disk, dir, self.lsn_next, &data, self.cut_was_synced)?;
             segment
                 .file
-                .write_all_at(&zeros, cut.from)
+                .write_all_at(&vec![0; len], cut.from)
                 .and_then(|()| segment.file.sync_data())
                 .map_err(|source| WalError::io("cut the end off", &segment.path, source))?;
         }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::error::{Corruption, WalError};
 use super::log::Wal;
 use super::options::WalOptions;
-use super::recover::{self, RecoveryInfo, Scan};
+use super::recover::{self, Cut, RecoveryInfo, Scan};
 use super::segment::{Order, Segment};
 use crate::disk::{Disk, DiskLock};
-use crate::raft::{Entry, Position, Recovered};
+use crate::raft::{Committed, Entry, Position, Recovered, Term};
 
 /// See the module documentation.
 pub(crate) struct UnopenedLog {
@@ -60,6 +60,34 @@ impl UnopenedLog {
         let scan = self.scan.as_ref()?;
         let damaged = scan.rebuild.as_ref().map(|rebuild| rebuild.bounds.end);
         scan.shape.suspect().max(damaged)
+    }
+
+    /// The latest term that the log names.
+    pub(crate) fn term(&self) -> Term {
+        self.scan.as_ref().map_or(0, |scan| match &scan.rebuild {
+            Some(rebuild) => rebuild.bounds.hard_state.term,
+            None => scan.shape.hard_state().term,
+        })
+    }
+
+    /// Whether the log and the snapshot that ends at `snapshot` have the entry and the term of a commit index, or damage of a known
+    /// extent explains their absence. If not, the disk has dropped synced writes, and nothing tells how many.
+    pub(crate) fn accounts_for(&self, Committed { last, known_in }: Committed, snapshot: Position) -> bool {
+        let base = self.scan.as_ref().map_or(0, |scan| scan.recovered.base.index);
+        // If no snapshot reaches the base, opening the log reports that as damage.
+        let has_entry = last.index <= base.max(snapshot.index)
+            || self
+                .entries()
+                .get((last.index - base - 1) as usize)
+                .is_some_and(|entry| entry.term == last.term);
+        (has_entry || self.suspect() >= Some(last)) && self.term().max(snapshot.term) >= known_in
+    }
+
+    /// Takes note that the disk has dropped synced writes. An incomplete last frame, which is returned, is then no torn write.
+    pub(crate) fn note_dropped_writes(&mut self) -> Option<Cut> {
+        let scan = self.scan.as_mut()?;
+        scan.cut_was_synced = true;
+        scan.info.cut.take()
     }
 
     /// Repairs or creates the files, as [`Wal::open`] describes.

@@ -260,7 +260,7 @@ async fn a_restore_prefers_an_intact_directory_to_older_copies_of_a_later_term()
 }
 
 #[tokio::test]
-async fn nodes_whose_logs_end_before_their_commit_index_say_so_and_wait_for_the_entries() {
+async fn a_majority_whose_logs_end_before_their_commit_index_says_so_and_has_to_be_restored() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     fill(&cluster, "kept", 2).await;
@@ -292,15 +292,49 @@ async fn nodes_whose_logs_end_before_their_commit_index_say_so_and_wait_for_the_
             .log_contains("acknowledged entries are lost")
             .await;
     }
+    // Nothing shows that the third node has all that the two have lost.
+    cluster.launch(2);
     let (code, found) = status(&cluster, "--wait --timeout 2s");
     assert_ne!(code, Some(0), "{found}");
-    cluster.launch(2);
-    let mut cluster_client = cluster.cluster_client();
-    for key in (0..WRITES).map(|number| format!("lost{number}")) {
-        assert!(cluster_client.get(&key).await.is_some(), "{key}");
-    }
-    let (code, found) = status(&cluster, &format!("--wait --timeout {}s", WAIT_LIMIT.as_secs()));
-    assert_eq!(code, Some(0), "{found}");
+    cluster.kill_all();
+    let dir = tempfile::tempdir().unwrap();
+    let (code, text) = restore(&cluster, &[0, 1, 2], dir.path(), "");
+    assert_eq!(code, Some(0), "{text}");
+    has_all_writes(&dir).await;
+}
+
+#[tokio::test]
+async fn a_lost_sector_in_the_last_committed_frame_is_reported_as_damage_and_left_as_it_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut node, port) = serving_node(&dir).await;
+    let data_dir = dir.path().join("node1");
+    let put = client(port)
+        .put(timed(calls::put("key", &"x".repeat(9000))))
+        .await;
+    until_commit_is_recorded(&data_dir, put.unwrap().into_inner().index).await;
+    node.kill();
+    let segment = data_dir.join("wal/wal-000000000001.seg");
+    let mut data = fs::read(&segment).unwrap();
+    data.chunks_mut(512)
+        .find(|sector| **sector == [b'x'; 512])
+        .unwrap()
+        .fill(0);
+    fs::write(&segment, &data).unwrap();
+
+    let refusal = Node::start("node1", &data_dir, "--port 0 --single-node")
+        .refuses_with(6)
+        .await;
+    assert!(refusal.contains("an incomplete frame at byte"), "{refusal}");
+    assert!(fs::read(&segment).unwrap() == data);
+    let (source, target) = (data_dir.display(), dir.path().join("new"));
+    let text = said(&server(&format!(
+        "restore {source} --node-id new --data-dir {}",
+        target.display()
+    )));
+    assert!(
+        text.contains("it had been synced") && !text.contains("never synced"),
+        "{text}"
+    );
 }
 
 #[tokio::test]

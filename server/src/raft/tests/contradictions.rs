@@ -60,9 +60,10 @@ fn append(term: Term, prev: Position, terms: &[Term], payload: &'static str) -> 
     })
 }
 
-/// Like `restarted`, but the node knows that entry 20 of term 3 was committed.
+/// Like `restarted`, but the node knows that its log is damaged up to entry 20 of term 3, which was committed.
 fn after_a_loss() -> Core {
     let mut core = restarted();
+    core.recovering_until = Some(at(3, 20));
     core.restore_commit(Committed {
         last: at(3, 20),
         known_in: 3,
@@ -144,10 +145,11 @@ fn a_commit_index_is_restored_only_for_the_log_that_it_belongs_to() {
         (at(1, 5), 3, false, 10),
     ] {
         let mut core = restarted();
-        assert_eq!(core.restore_commit(Committed { last, known_in }), is_lost);
-        assert_eq!(core.recovering_until, is_lost.then_some(last));
-        assert_eq!(core.committed().is_none(), is_lost, "the record of a loss stays");
+        core.restore_commit(Committed { last, known_in });
+        assert_eq!(core.lost_commit, is_lost.then_some(last));
         assert_eq!(core.commit(), commit, "{last:?} in {known_in}");
+        core.mark_state_lost();
+        assert_eq!(core.committed(), None, "the record of a loss stays");
     }
 }
 
@@ -197,10 +199,11 @@ fn a_snapshot_of_a_later_term_is_compared_with_the_entries_that_outlasted_a_loss
             ..Recovered::default()
         };
         let mut core = Core::new(Config::new(id(3), 3, 1), recovered);
-        assert!(core.restore_commit(Committed {
+        core.restore_commit(Committed {
             last: lost,
-            known_in: 2
-        }));
+            known_in: 2,
+        });
+        assert_eq!(core.lost_commit, Some(lost));
         let mut output = Output::default();
         core.poll(&mut output);
         let log = puts(&leader);

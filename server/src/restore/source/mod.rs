@@ -119,9 +119,16 @@ fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
         None
     };
     let damaged = damaged.iter().map(|error| format!("{error}{}", causes(error)));
-    let mut state = replay(snapshot, &log.unwrap_or_default(), damaged.collect())?;
+    let (mut log, committed) = (
+        log.unwrap_or_default(),
+        evidence::read_committed(dir).map(|known| known.last),
+    );
+    if let Some(committed) = committed.filter(|committed| committed.index > end.index) {
+        log.compare_with_commit(committed);
+    }
+    let mut state = replay(snapshot, &log, damaged.collect())?;
     let history = &mut state.history;
-    match evidence::read_committed(dir).map(|known| known.last) {
+    match committed {
         Some(committed) if history.contains(committed) => {
             history.committed = history.committed.max(committed)
         }
