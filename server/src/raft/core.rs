@@ -54,7 +54,7 @@ pub(super) struct Leadership {
     pub(super) pending_bytes: usize,
     /// `pending_bytes` covers the entries after this index.
     pub(super) pending_after: Index,
-    /// For this many ticks a stalled disk is no reason to step down, because those of the followers have stalled too.
+    /// For this many ticks a stalled disk is no reason to step down, because the followers could elect no successor.
     pub(super) shared_stall_ticks_left: u32,
     /// The leadership transfer in progress.
     pub(super) transfer: Option<Transfer>,

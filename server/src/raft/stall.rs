@@ -1,6 +1,6 @@
 //! A disk that has stalled. Its leader steps down, because its heartbeats would prevent the election of a node whose disk works. It stays
-//! if the others have stalled too, as with shared storage: they could not store their votes, and the election would only turn the
-//! writes in flight into unknown ones.
+//! if the others cannot elect one: they are no quorum, or have stalled too, as with shared storage, and could not store their votes.
+//! Stepping down would then only turn the writes in flight into unknown ones.
 
 use super::core::{Core, Role};
 use super::types::NodeId;
@@ -19,13 +19,13 @@ impl Core {
     /// Advances a leader by one tick. Returns whether it should step down for its disk.
     pub(super) fn tick_stall(&mut self) -> bool {
         let is_stalled = self.disk_is_stalled();
-        let is_shared = is_stalled && self.stalled_followers_prevent_election();
+        let has_no_successor = is_stalled && !self.followers_can_elect();
         let Role::Leader(leadership) = &mut self.role else {
             return false;
         };
         let ticks_left = &mut leadership.shared_stall_ticks_left;
         // When a shared stall ends, the disks do not all complete in the same tick.
-        *ticks_left = if is_shared {
+        *ticks_left = if has_no_successor {
             self.config.election_ticks.start
         } else {
             ticks_left.saturating_sub(1)
@@ -33,11 +33,9 @@ impl Core {
         is_stalled && *ticks_left == 0
     }
 
-    /// Whether the followers would be a quorum, but not without those whose disks have stalled.
-    fn stalled_followers_prevent_election(&self) -> bool {
-        let followers = self.quorum_reached(|id| u64::from(id != self.config.id));
-        let working = self.quorum_reached(|id| u64::from(id != self.config.id && !self.has_stalled(id)));
-        working < followers
+    /// Whether the followers whose disks work are a quorum.
+    fn followers_can_elect(&self) -> bool {
+        self.quorum_reached(|id| u64::from(id != self.config.id && !self.has_stalled(id))) > 0
     }
 
     /// Whether a follower answers heartbeats and acknowledges no entries. A broken connection could explain that too, so after the time

@@ -138,9 +138,19 @@ fn a_stalled_leader_steps_down_if_its_followers_only_get_no_entries() {
 }
 
 #[test]
-fn a_single_node_with_a_stalled_disk_steps_down() {
-    let mut cluster = Cluster::led(1, 11);
-    cluster.propose(1, "x");
-    (0..32).for_each(|_| cluster.tick(id(1)));
-    assert!(!cluster.leads(1));
+fn a_stalled_leader_stays_if_no_election_is_possible_without_its_vote() {
+    for voters in [1, 2] {
+        let mut cluster = Cluster::led(voters, 11);
+        let index = cluster.propose(1, "x");
+        for _ in 0..200 {
+            cluster.tick(id(1));
+            while !cluster.wire.is_empty() {
+                cluster.deliver(0);
+                cluster.sync_one(id(2));
+            }
+        }
+        cluster.settle();
+        assert_eq!(cluster.leaders(), [(id(1), 1)], "{voters} voters");
+        assert_eq!(cluster.node(1).core.commit(), index);
+    }
 }
