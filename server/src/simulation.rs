@@ -10,6 +10,7 @@ pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};
 /// What no release promises.
 #[doc(hidden)]
 pub mod internal {
+    use std::collections::VecDeque;
     use std::path::PathBuf;
     use std::sync::Arc;
 
@@ -17,13 +18,14 @@ pub mod internal {
     use crate::disk::Disk;
     pub use crate::evidence::COMMITTED_FILE;
     use crate::evidence::{committed_text, parse_committed};
-    use crate::raft::{Committed, Config, Core};
+    use crate::raft::{Committed, Config, Core, Io, IoSeq};
     use crate::replica::{Replica, RequestIds};
     use crate::run::NodeError;
     use crate::run::startup::Startup;
     pub use crate::run::startup::{LOG_DIR, Storage};
+    use crate::snapshot::SnapshotDir;
     use crate::transport::DataDir;
-    use crate::wal::{Wal, WalOptions};
+    use crate::wal::{Wal, WalError, WalOptions};
 
     /// What a node writes to the file `committed` at each tick.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +59,18 @@ pub mod internal {
         startup.finish(log, committed.and_then(parse_committed), config)
     }
 
+    /// Commits as much of `requests` as one frame takes, like the thread of the log. Returns the last request that is whole on disk.
+    pub fn commit_group(log: &mut Wal, requests: &mut VecDeque<Io>) -> Result<Option<IoSeq>, WalError> {
+        while log.has_room()
+            && let Some(io) = requests.pop_front()
+        {
+            if let Some(rest) = log.stage_part(io)? {
+                requests.push_front(rest);
+            }
+        }
+        log.commit().map(|()| log.staged_seq())
+    }
+
     /// Measures the free space of a disk. A node does that in the background.
     pub fn measure_disk(log: &Wal) {
         log.measure_disk();
@@ -67,8 +81,9 @@ pub mod internal {
         Bug::try_of_environment()
     }
 
-    /// Tells a replica how much disk space its log takes. A node does that before each tick.
-    pub fn report_log_space<W: RequestIds>(replica: &mut Replica<W>, log: &Wal) {
-        replica.set_log_space(log.stats().space());
+    /// Tells a replica how much disk space its log takes, and the log how much it may take. A node does that before each tick.
+    pub fn report_log_space<W: RequestIds>(replica: &mut Replica<W>, log: &Wal, snapshots: &SnapshotDir) {
+        let stats = log.stats();
+        stats.limit_segments(replica.set_log_space(stats.space(), snapshots.incoming_lacks_room()));
     }
 }

@@ -88,6 +88,11 @@ impl SimDisk {
         })))
     }
 
+    /// Whether a run can fill the disk.
+    pub(super) fn is_small(&self) -> bool {
+        self.state().capacity_bytes < CAPACITY_BYTES
+    }
+
     /// Overwrites the file `committed`.
     pub(super) fn write_committed(&self, record: CommitRecord, now: Nanos) {
         let file = &mut self.state().committed;

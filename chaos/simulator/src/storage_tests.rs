@@ -288,7 +288,6 @@ fn torn_writes_of_large_frames_are_not_taken_for_dropped_ones() {
 }
 
 #[test]
-#[should_panic = "seeds fail"]
 fn a_log_leaves_room_for_the_snapshot_that_frees_it() {
     with_seeds(8, |seed| {
         // The data takes a third of the disk.
@@ -311,7 +310,6 @@ fn a_log_leaves_room_for_the_snapshot_that_frees_it() {
 }
 
 #[test]
-#[should_panic = "seeds fail"]
 fn deletes_free_a_disk_that_the_data_has_filled() {
     with_seeds(4, |seed| {
         let plan = Plan {

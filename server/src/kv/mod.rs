@@ -326,9 +326,9 @@ impl Store {
         self.keys
     }
 
-    /// About the size of a snapshot of the keys.
+    /// About the size of a snapshot.
     pub(crate) fn snapshot_bytes(&self) -> u64 {
-        self.bytes + self.keys * SNAPSHOT_BYTES_PER_KEY
+        self.bytes + self.keys * SNAPSHOT_BYTES_PER_KEY + self.sessions.snapshot_bytes()
     }
 
     /// Number of keys that exist.

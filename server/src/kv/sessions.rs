@@ -18,14 +18,36 @@ pub const SEQUENCES_AHEAD_MAX: u64 = 256;
 /// of the session hashes them for the digest.
 pub const REPLY_BYTES_MAX: usize = 1 << 20;
 
+/// About what a snapshot stores of a session or a reply, besides values.
+const SNAPSHOT_BYTES_PER_RECORD: usize = 32;
+
 /// All open sessions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Sessions {
     by_id: BTreeMap<u64, Session>,
     /// Sessions by the index of their last use.
     by_use: BTreeSet<(Index, u64)>,
-    /// Sum of the fingerprints of all sessions.
+    totals: Totals,
+}
+
+/// Sums over all sessions.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Totals {
+    /// The sum of their fingerprints.
     digest: u64,
+    snapshot_bytes: u64,
+}
+
+impl Totals {
+    fn add(&mut self, id: u64, session: &Session) {
+        self.digest = self.digest.wrapping_add(fingerprint(id, session));
+        self.snapshot_bytes += session.snapshot_bytes();
+    }
+
+    fn remove(&mut self, id: u64, session: &Session) {
+        self.digest = self.digest.wrapping_sub(fingerprint(id, session));
+        self.snapshot_bytes -= session.snapshot_bytes();
+    }
 }
 
 /// An open session.
@@ -40,6 +62,10 @@ pub struct Session {
 }
 
 impl Session {
+    fn snapshot_bytes(&self) -> u64 {
+        (self.reply_bytes() + (1 + self.replies.len()) * SNAPSHOT_BYTES_PER_RECORD) as u64
+    }
+
     /// Bytes of the values in the session's replies.
     fn reply_bytes(&self) -> usize {
         let bytes = |(_, reply): &(Index, Reply)| match reply {
@@ -83,7 +109,7 @@ impl Sessions {
         let Some(session) = self.by_id.remove(&id) else {
             return false;
         };
-        self.digest = self.digest.wrapping_sub(fingerprint(id, &session));
+        self.totals.remove(id, &session);
         self.by_use.remove(&(session.used_at, id))
     }
 
@@ -92,7 +118,7 @@ impl Sessions {
         let Some(session) = self.by_id.get_mut(&id) else {
             return Verdict::Refused(Reply::SessionExpired);
         };
-        self.digest = self.digest.wrapping_sub(fingerprint(id, session));
+        self.totals.remove(id, session);
         self.by_use.remove(&(session.used_at, id));
         session.used_at = index;
         self.by_use.insert((index, id));
@@ -104,7 +130,7 @@ impl Sessions {
         session.acknowledged = session.acknowledged.max(acknowledged.min(known));
         let kept_after = session.acknowledged;
         session.replies.retain(|sequence, _| *sequence > kept_after);
-        self.digest = self.digest.wrapping_add(fingerprint(id, session));
+        self.totals.add(id, session);
         if sequence <= session.acknowledged {
             return Verdict::Refused(Reply::ReplyForgotten);
         }
@@ -126,24 +152,24 @@ impl Sessions {
     /// Stores the reply to a command that was just executed.
     pub(super) fn remember(&mut self, id: u64, sequence: u64, index: Index, reply: Reply) {
         if let Some(session) = self.by_id.get_mut(&id) {
-            self.digest = self.digest.wrapping_sub(fingerprint(id, session));
+            self.totals.remove(id, session);
             session.replies.insert(sequence, (index, reply));
-            self.digest = self.digest.wrapping_add(fingerprint(id, session));
+            self.totals.add(id, session);
         }
     }
 
     /// Drops the replies of all sessions. Only a planted bug does that.
     pub(super) fn forget_replies(&mut self) {
         for (id, session) in &mut self.by_id {
-            self.digest = self.digest.wrapping_sub(fingerprint(*id, session));
+            self.totals.remove(*id, session);
             session.replies.clear();
-            self.digest = self.digest.wrapping_add(fingerprint(*id, session));
+            self.totals.add(*id, session);
         }
     }
 
     /// Adds a session from a snapshot.
     pub(super) fn restore(&mut self, id: u64, session: Session) {
-        self.digest = self.digest.wrapping_add(fingerprint(id, &session));
+        self.totals.add(id, &session);
         self.by_use.insert((session.used_at, id));
         self.by_id.insert(id, session);
     }
@@ -159,7 +185,12 @@ impl Sessions {
     /// A checksum to detect replicas that have diverged. Two different sets of sessions have the same one with a probability of
     /// 2^-32.
     pub(super) fn digest(&self) -> u64 {
-        self.digest
+        self.totals.digest
+    }
+
+    /// About the size of the sessions in a snapshot.
+    pub(super) fn snapshot_bytes(&self) -> u64 {
+        self.totals.snapshot_bytes
     }
 }
 

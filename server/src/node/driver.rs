@@ -143,14 +143,16 @@ impl Driver {
     }
 
     fn tick(&mut self) {
-        let disk_is_full = self.parts.wal.is_full();
-        self.log_full_disk(disk_is_full);
-        self.replica.set_log_space(self.parts.wal.space());
+        let segments_max = self
+            .replica
+            .set_log_space(self.parts.wal.space(), self.snapshots.dir.incoming_lacks_room());
+        self.parts.wal.limit_segments(segments_max);
         let progress = self.parts.wal.progress();
         if std::mem::replace(&mut self.progress_seen, progress) != progress {
             self.replica.disk_progressed();
         }
-        self.replica.tick(disk_is_full);
+        self.replica.tick(self.parts.wal.is_full());
+        self.log_full_disk(self.replica.is_out_of_space());
         self.parts.wal.forgo_spares(self.replica.is_low_on_space());
         self.warn_without_leader();
         self.record_moved_members();
@@ -164,8 +166,8 @@ impl Driver {
         match (std::mem::replace(&mut self.disk_was_full, is_full), is_full) {
             (false, true) => tracing::warn!(
                 %dir,
-                "the disk is full, so this node accepts no writes; it shortens its log if a snapshot fits. If writes do not resume, \
-                 free space on that file system"
+                "the disk is full, so this node accepts no writes that add data: its log waits for a snapshot, or the next snapshot needs \
+                 the space that is left. If writes do not resume, delete keys or free space on that file system"
             ),
             (true, false) => tracing::info!(%dir, "the disk has space again, and this node accepts writes"),
             _ => {}

@@ -21,7 +21,7 @@ type Written = Result<Option<Stored>, SnapshotError>;
 
 /// The state of writing and sending snapshots.
 pub(crate) struct SnapshotManager {
-    dir: SnapshotDir,
+    pub(super) dir: SnapshotDir,
     /// The newest snapshot on disk.
     newest: Option<Stored>,
     /// Bytes per second for sending; 0 means unlimited.

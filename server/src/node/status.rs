@@ -174,7 +174,10 @@ impl Driver {
     }
 
     fn unfit(&self) -> &'static str {
-        match (self.parts.wal.is_full(), self.replica.core().disk_is_stalled()) {
+        match (
+            self.replica.is_out_of_space(),
+            self.replica.core().disk_is_stalled(),
+        ) {
             _ if self.replica.core().is_quarantined() => "it is quarantined",
             (true, _) => "the disk is full",
             (_, true) => "the disk does not respond",

@@ -312,10 +312,15 @@ impl Core {
     /// Appends a command to the log if this node is the leader, and returns its position. The command is committed if an entry
     /// with the same index and term is applied; if the term differs, it was replaced and never took effect.
     pub fn propose(&mut self, payload: Bytes) -> Result<Position, Refused> {
+        self.propose_unless(self.unfit, payload)
+    }
+
+    /// Like [`Core::propose`], but the caller says whether this node `is_unfit` for this command.
+    pub(crate) fn propose_unless(&mut self, is_unfit: bool, payload: Bytes) -> Result<Position, Refused> {
         match &self.role {
             Role::Leader(leadership) if leadership.transfer.is_some() => return Err(Refused::Transferring),
             Role::Leader(_) if self.transfer_is_stuck => return Err(Refused::Transferring),
-            Role::Leader(_) if self.unfit => return Err(Refused::Unfit),
+            Role::Leader(_) if is_unfit => return Err(Refused::Unfit),
             Role::Leader(_) => {}
             _ => return Err(Refused::NotLeader(self.leader)),
         }

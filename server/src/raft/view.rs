@@ -45,6 +45,13 @@ impl Core {
         self.log.index_before_bytes(end, bytes)
     }
 
+    /// The bytes that the log entries after `index` take in memory. The time grows with their number.
+    pub(crate) fn bytes_after(&self, index: Index) -> u64 {
+        let last = self.log.last().index;
+        self.log
+            .range_bytes(index.clamp(self.log.base().index, last) + 1, last) as u64
+    }
+
     /// The first entry of each term in the log.
     pub fn term_runs(&self) -> Vec<Position> {
         self.log.term_runs()

@@ -12,10 +12,15 @@ const IN_FLIGHT_WRITES_MAX: u64 = 2;
 /// Longest time that a write waits for the disk: a few times the duration of a sync, and short for a client.
 pub(super) const PROPOSAL_DELAY_MAX: Duration = Duration::from_millis(1);
 
+/// The core would not accept more at once. Writes stay here after their clients have given up, so no limit on requests covers them.
+const WAITING_BYTES_MAX: usize = 64 << 20;
+
 /// Writes that have arrived but are not proposed yet.
 #[derive(Debug)]
 pub(super) struct ProposalBatcher<T> {
     waiting: Vec<T>,
+    /// The size of the waiting writes.
+    bytes: usize,
     /// When the first waiting write must be proposed, if it was delayed.
     propose_by: Option<Duration>,
     /// The last disk request submitted.
@@ -28,6 +33,7 @@ impl<T> Default for ProposalBatcher<T> {
     fn default() -> ProposalBatcher<T> {
         ProposalBatcher {
             waiting: Vec::new(),
+            bytes: 0,
             propose_by: None,
             submitted: 0,
             durable: 0,
@@ -36,8 +42,14 @@ impl<T> Default for ProposalBatcher<T> {
 }
 
 impl<T> ProposalBatcher<T> {
-    pub(super) fn push(&mut self, write: T) {
+    pub(super) fn push(&mut self, write: T, bytes: usize) {
         self.waiting.push(write);
+        self.bytes += bytes;
+    }
+
+    /// Whether further writes must be refused.
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= WAITING_BYTES_MAX
     }
 
     pub(super) fn len(&self) -> usize {
@@ -71,7 +83,7 @@ impl<T> ProposalBatcher<T> {
 
     /// Takes all writes, due or not.
     pub(super) fn take_all(&mut self, into: &mut Vec<T>) {
-        self.propose_by = None;
+        (self.propose_by, self.bytes) = (None, 0);
         std::mem::swap(&mut self.waiting, into);
     }
 }
@@ -83,13 +95,23 @@ mod tests {
     const NOW: Duration = Duration::from_secs(7);
 
     fn push(batcher: &mut ProposalBatcher<()>, writes: usize) {
-        (0..writes).for_each(|_| batcher.push(()));
+        (0..writes).for_each(|_| batcher.push((), 1 << 20));
     }
 
     fn due(batcher: &mut ProposalBatcher<()>, leads: bool, now: Duration) -> usize {
         let mut due = Vec::new();
         batcher.take_due(leads, now, &mut due);
         due.len()
+    }
+
+    #[test]
+    fn waiting_writes_are_limited_by_their_bytes() {
+        let mut batcher = ProposalBatcher::default();
+        push(&mut batcher, 63);
+        assert!(!batcher.is_full());
+        push(&mut batcher, 1);
+        assert!(batcher.is_full());
+        assert_eq!((due(&mut batcher, true, NOW), batcher.is_full()), (64, false));
     }
 
     #[test]

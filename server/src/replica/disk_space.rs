@@ -1,4 +1,8 @@
-//! What the disk demands of snapshots: the log stays within a limit, and is shortened while a snapshot still fits.
+//! How the log and the snapshots share a disk. Only a snapshot frees the log, so there must always be room for the next one:
+//!
+//! * A snapshot is taken early, while it still fits.
+//! * The log gets no segment that the snapshot needs, and waits for it instead.
+//! * The data does not grow beyond what fits twice, in the old snapshot and the new one.
 
 use std::ops::RangeInclusive;
 
@@ -11,14 +15,99 @@ const RESERVED_SEGMENTS: u64 = 3;
 /// While a disk is low on space but not almost full, a snapshot may be this many times as large as the segments that it frees.
 const WRITE_AMPLIFICATION_MAX: u64 = 4;
 
+/// A log needs its current segment and the next one.
+const SEGMENTS_MIN: u64 = 2;
+/// For this many ticks after a snapshot, the measurement of the disk may be from before its end.
+const SETTLING_TICKS: u32 = 30;
+
 /// The state of the disk at the last tick.
 #[derive(Debug, Default)]
 pub(super) struct DiskSpace {
     pub(super) log: LogSpace,
     pub(super) is_full: bool,
+    /// The leader's snapshot does not fit beside the log.
+    pub(super) incoming_lacks_room: bool,
+    /// The space for the log and the snapshots, used or free.
+    capacity_bytes: Option<u64>,
+    /// The size of the newest snapshot.
+    snapshot_bytes: u64,
+    /// The size of the snapshot before it.
+    replaced_bytes: u64,
+    settling_ticks_left: u32,
 }
 
 impl DiskSpace {
+    /// A snapshot of this size has replaced the newest one.
+    pub(super) fn snapshot_stored(&mut self, bytes: u64) {
+        self.replaced_bytes = std::mem::replace(&mut self.snapshot_bytes, bytes);
+        self.settling_ticks_left = SETTLING_TICKS;
+    }
+
+    /// Takes the measurement of a tick. `writing_bytes` is the size of the snapshot that is being written, if any.
+    pub(super) fn update(&mut self, log: LogSpace, writing_bytes: Option<u64>) {
+        let seen = log.measured.map(|measured| {
+            measured.free_bytes.saturating_add(
+                (measured.segments + measured.spares) * log.segment_bytes + self.snapshot_bytes,
+            )
+        });
+        self.log = log;
+        self.settling_ticks_left = self.settling_ticks_left.saturating_sub(1);
+        // Around a snapshot, an unknown part of a second one is on the disk. Only a larger change is then due to other files.
+        let unseen = writing_bytes.max((self.settling_ticks_left > 0).then_some(self.replaced_bytes));
+        self.capacity_bytes = match (self.capacity_bytes, seen, unseen) {
+            (Some(known), Some(seen), Some(unseen)) => {
+                Some(known.clamp(seen - self.snapshot_bytes, seen.saturating_add(unseen)))
+            }
+            _ => seen,
+        };
+    }
+
+    /// The segments of the log, with the one in preparation.
+    fn segments(&self) -> u64 {
+        let held = self.log.removable_at.len() as u64 + 1;
+        self.log
+            .measured
+            .map_or(held, |measured| measured.segments.clamp(held, held + 1))
+    }
+
+    /// The space that is left for the next snapshot.
+    pub(super) fn snapshot_room(&self) -> Option<u64> {
+        let used = self.snapshot_bytes + self.segments() * self.log.segment_bytes;
+        Some(self.capacity_bytes?.saturating_sub(used))
+    }
+
+    /// The most segments that leave room for a snapshot of `state_bytes`, and take no more than `limit`.
+    pub(super) fn segments_max(&self, state_bytes: u64, limit: u64) -> u64 {
+        let segment_bytes = self.log.segment_bytes.max(1);
+        let needed = self.snapshot_bytes + state_bytes;
+        let left = self
+            .capacity_bytes
+            .map_or(u64::MAX, |capacity| capacity.saturating_sub(needed));
+        // On a follower, the entries that will fill the last two segments may add to the state.
+        let fitting = (left / segment_bytes).saturating_sub(SEGMENTS_MIN);
+        fitting.min(limit / segment_bytes).max(SEGMENTS_MIN)
+    }
+
+    /// By how much a state of `state_bytes` may grow, so that its snapshot fits now, and later beside another one of its size.
+    pub(super) fn growth_max(&self, state_bytes: u64) -> Option<u64> {
+        let for_two = self
+            .capacity_bytes?
+            .saturating_sub(SEGMENTS_MIN * self.log.segment_bytes);
+        // The margin is for the small files of a node, and for the headers in a snapshot.
+        let margin = self.log.segment_bytes / 32;
+        Some(
+            self.snapshot_room()?
+                .min(for_two / 2)
+                .saturating_sub(state_bytes + margin),
+        )
+    }
+
+    /// Whether a state of `state_bytes` may not grow by a large write: an eighth of a segment, or 2 MiB.
+    pub(super) fn is_at_data_limit(&self, state_bytes: u64) -> bool {
+        self.growth_max(state_bytes)
+            .is_some_and(|growth| growth < self.log.segment_bytes / 8)
+    }
+
     /// Whether to take a snapshot of `state_bytes`, given the last indexes of the newest snapshot and of the new one. `limit` is that of
     /// the segments between them.
     pub(super) fn calls_for_snapshot(
@@ -56,7 +145,7 @@ impl DiskSpace {
 
     fn lacks(&self, bytes: u64) -> bool {
         let needed = bytes + RESERVED_SEGMENTS * self.log.segment_bytes;
-        self.is_full || self.log.free_bytes().is_some_and(|free| free < needed)
+        self.is_full || self.incoming_lacks_room || self.log.free_bytes().is_some_and(|free| free < needed)
     }
 }
 
@@ -70,9 +159,42 @@ mod tests {
         let log = LogSpace {
             segment_bytes: 16,
             removable_at: (1..=10).map(|segment| segment * 100).collect(),
-            measured: free_bytes.map(|free_bytes| Measured { free_bytes }),
+            measured: free_bytes.map(|free_bytes| Measured {
+                free_bytes,
+                segments: 12,
+                spares: 0,
+            }),
         };
-        DiskSpace { log, is_full }
+        let mut disk = DiskSpace {
+            is_full,
+            ..DiskSpace::default()
+        };
+        disk.update(log, None);
+        disk
+    }
+
+    #[test]
+    fn the_log_gets_no_segment_that_a_snapshot_needs() {
+        for (free, limit, segments, why) in [
+            (None, 20 * 16, 20, "the limit"),
+            (Some(1000), 20 * 16, 20, "the limit, with room"),
+            (Some(148), u64::MAX, 13, "one more than it has"),
+            (Some(147), u64::MAX, 12, "no more"),
+            (Some(99), 20 * 16, 9, "the snapshot does not fit"),
+            (None, 0, 2, "the current one and the next"),
+        ] {
+            assert_eq!(disk(free, false).segments_max(100, limit), segments, "{why}");
+        }
+    }
+
+    #[test]
+    fn a_snapshot_in_progress_does_not_shrink_the_disk_but_other_files_do() {
+        let mut space = disk(Some(1000), false);
+        assert_eq!(space.growth_max(100), Some((1000 + 10 * 16) / 2 - 100));
+        for (free, room) in [(950, 1000), (900, 1000), (300, 400), (2000, 2000)] {
+            space.update(disk(Some(free), false).log, Some(100));
+            assert_eq!(space.snapshot_room(), Some(room), "{free}");
+        }
     }
 
     #[test]

@@ -30,6 +30,7 @@ mod bootstrap;
 mod disk_space;
 mod effects;
 mod requests;
+mod room;
 mod snapshots;
 mod turn;
 pub mod waiting;

@@ -30,11 +30,18 @@ impl<W: RequestIds> Replica<W> {
     pub fn write(&mut self, payload: impl FnOnce() -> Bytes, deadline: Option<Duration>, who: W::Write) {
         match self.write_refusal(deadline) {
             Some(refusal) => self.effects.completed_writes.push((who, Err(refusal))),
-            None => self.batcher.push(Proposal {
-                payload: payload(),
-                deadline,
-                who,
-            }),
+            None => {
+                let payload = payload();
+                let bytes = payload.len();
+                self.batcher.push(
+                    Proposal {
+                        payload,
+                        deadline,
+                        who,
+                    },
+                    bytes,
+                );
+            }
         }
     }
 
@@ -119,6 +126,7 @@ impl<W: RequestIds> Replica<W> {
         let was_delayed = self.batcher.propose_by().is_some();
         let mut due = std::mem::take(&mut self.due);
         self.batcher.take_due(leads, self.now.monotonic, &mut due);
+        let mut room = due.first().and_then(|_| self.room_for_proposals());
         for Proposal {
             payload,
             deadline,
@@ -130,7 +138,7 @@ impl<W: RequestIds> Replica<W> {
             }
             let refusal = match self.write_refusal(deadline) {
                 Some(refusal) => refusal,
-                None => match self.core.propose(payload) {
+                None => match self.propose_within(&mut room, payload) {
                     Ok(position) => {
                         self.writes.push(position, who);
                         continue;
@@ -176,6 +184,7 @@ impl<W: RequestIds> Replica<W> {
     fn write_refusal(&self, deadline: Option<Duration>) -> Option<Refusal> {
         match self.stop_deadline {
             Some(_) => Some(Refusal::Stopping),
+            None if self.batcher.is_full() && !mutant!(P5) => Some(Refusal::Overloaded),
             None => self.request_refusal(deadline),
         }
     }

@@ -9,7 +9,6 @@ use super::effects::{PendingRequest, RequestIds};
 use super::turn::Replica;
 use crate::kv::{Frozen, Store};
 use crate::raft::{Index, NodeId, Position, RoleKind, SnapshotMeta, Term, Violation};
-use crate::wal::LogSpace;
 
 /// Delay before the next attempt after a snapshot could not be written.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -46,7 +45,7 @@ impl SnapshotLimits {
     }
 
     /// The limit of the log's bytes on disk. These can be many times those of its entries: each sync takes a whole frame.
-    fn disk_bytes_for(&self, state_bytes: u64) -> u64 {
+    pub(super) fn disk_bytes_for(&self, state_bytes: u64) -> u64 {
         self.bytes.max(AUTOMATIC_BYTES).max(state_bytes)
     }
 
@@ -85,8 +84,8 @@ struct Sending {
 /// Decides when snapshots are due and tracks the requests for one.
 #[derive(Debug)]
 pub(super) struct SnapshotPolicy<A> {
-    limits: SnapshotLimits,
-    disk: DiskSpace,
+    pub(super) limits: SnapshotLimits,
+    pub(super) disk: DiskSpace,
     /// Where the newest snapshot on disk ends.
     newest: Position,
     /// Whether the newest snapshot on disk is damaged.
@@ -96,7 +95,8 @@ pub(super) struct SnapshotPolicy<A> {
     /// `applied_bytes` at the newest snapshot, and at the one in progress.
     bytes_at_newest: u64,
     bytes_at_taking: u64,
-    is_taking: bool,
+    /// The size of the snapshot in progress, if there is one.
+    pub(super) taking: Option<u64>,
     requests: Vec<A>,
     /// How many of the first `requests` the snapshot in progress will answer.
     requests_served: usize,
@@ -120,7 +120,7 @@ impl<A> SnapshotPolicy<A> {
             applied_bytes: 0,
             bytes_at_newest: 0,
             bytes_at_taking: 0,
-            is_taking: false,
+            taking: None,
             requests: Vec::new(),
             requests_served: 0,
             retry_at: None,
@@ -163,7 +163,7 @@ impl<A> SnapshotPolicy<A> {
 
     /// Whether to take a snapshot now that everything up to `applied` is applied. The snapshot would take `state_bytes`.
     fn is_due(&self, applied: Index, state_bytes: u64, now: Duration) -> bool {
-        if self.is_taking || applied == 0 {
+        if self.taking.is_some() || applied == 0 {
             return false;
         }
         let new_entries = applied.saturating_sub(self.newest.index);
@@ -178,7 +178,8 @@ impl<A> SnapshotPolicy<A> {
         !self.requests.is_empty() || is_needed && !has_to_wait
     }
 
-    fn set_newest(&mut self, last: Position) {
+    fn set_newest(&mut self, last: Position, bytes: u64) {
+        self.disk.snapshot_stored(bytes);
         (self.newest, self.is_damaged) = (last, false);
     }
 }
@@ -214,14 +215,16 @@ impl<W: RequestIds> Replica<W> {
     pub fn snapshot_taken(&mut self, taken: SnapshotResult) -> Vec<W::Admin> {
         self.store.thaw();
         let snapshots = &mut self.snapshots;
-        snapshots.is_taking = held_out!(H26) && taken == SnapshotResult::Failed;
+        let bytes = snapshots
+            .taking
+            .take_if(|_| !held_out!(H26) || taken != SnapshotResult::Failed);
         match taken {
             SnapshotResult::Written(last) => {
                 snapshots.retry_at = None;
                 snapshots.bytes_at_newest = snapshots.bytes_at_taking;
                 // The leader may have sent a later snapshot meanwhile. If the end is the same, the old one was damaged.
                 if last.index >= snapshots.newest.index || held_out!(H36) {
-                    snapshots.set_newest(last);
+                    snapshots.set_newest(last, bytes.unwrap_or_default());
                     self.core.compact(last, self.keep_from(last.index));
                     self.snapshots.release = Some(self.core.base().index);
                     if held_out!(H35) {
@@ -234,16 +237,6 @@ impl<W: RequestIds> Replica<W> {
         }
         let served = std::mem::take(&mut self.snapshots.requests_served);
         self.snapshots.requests.drain(..served).collect()
-    }
-
-    /// Sets the disk space of the log, which bounds it and lets it shrink on a disk that fills up.
-    pub(crate) fn set_log_space(&mut self, space: LogSpace) {
-        self.snapshots.disk.log = space;
-    }
-
-    /// Whether the disk may soon have no room for a snapshot.
-    pub(crate) fn is_low_on_space(&self) -> bool {
-        self.snapshots.disk.is_low(self.store.snapshot_bytes())
     }
 
     /// On a disk that is almost full, gives up the segments that were only kept for followers.
@@ -298,7 +291,7 @@ impl<W: RequestIds> Replica<W> {
         // Even if the snapshot was not installed, because the log had caught up or the sender's term has passed, its content is
         // committed and its file has replaced the previous snapshot.
         if is_installed || last.index > self.snapshots.newest.index {
-            self.snapshots.set_newest(last);
+            self.snapshots.set_newest(last, store.snapshot_bytes());
         }
         if !is_installed {
             return Ok(None);
@@ -358,7 +351,7 @@ impl<W: RequestIds> Replica<W> {
             return;
         };
         let snapshots = &mut self.snapshots;
-        snapshots.is_taking = true;
+        snapshots.taking = Some(self.store.snapshot_bytes());
         snapshots.requests_served = snapshots.requests.len();
         snapshots.bytes_at_taking = snapshots.applied_bytes;
         self.effects.take_snapshot = Some((frozen, meta));
@@ -480,7 +473,7 @@ mod tests {
         assert!(policy.is_due(15, LARGE, NOW + RETRY_DELAY));
         policy.requests.push(());
         assert!(policy.is_due(5, LARGE, NOW), "a request is pending");
-        policy.is_taking = true;
+        policy.taking = Some(LARGE);
         assert!(
             !policy.is_due(15, LARGE, NOW + RETRY_DELAY),
             "a snapshot is in progress"
@@ -501,7 +494,7 @@ mod tests {
             policy.applied(100 * value_bytes as usize);
             longest = longest.max(index - policy.newest.index);
             if policy.is_due(index, data(index), NOW) {
-                policy.set_newest(Position { term: 1, index });
+                policy.set_newest(Position { term: 1, index }, data(index));
                 policy.bytes_at_newest = policy.applied_bytes;
                 written += data(index);
             }

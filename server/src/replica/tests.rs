@@ -418,11 +418,18 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
     cluster.advance(10);
     let replica = &mut cluster.nodes[0].replica;
     let applied = replica.store().applied();
-    replica.set_log_space(LogSpace {
-        segment_bytes: 1000,
-        removable_at: vec![applied],
-        measured: Some(Measured { free_bytes: 999 }),
-    });
+    replica.set_log_space(
+        LogSpace {
+            segment_bytes: 1000,
+            removable_at: vec![applied],
+            measured: Some(Measured {
+                free_bytes: 999,
+                segments: 2,
+                spares: 0,
+            }),
+        },
+        false,
+    );
     replica.tick(true);
     cluster.settle();
     let replica = &cluster.nodes[0].replica;

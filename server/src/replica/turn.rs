@@ -81,6 +81,8 @@ impl<W: RequestIds> Replica<W> {
         snapshot: Position,
         limits: SnapshotLimits,
     ) -> Replica<W> {
+        let mut snapshots = SnapshotPolicy::new(snapshot, limits);
+        snapshots.disk.snapshot_stored(store.snapshot_bytes());
         Replica {
             own_id,
             core,
@@ -94,7 +96,7 @@ impl<W: RequestIds> Replica<W> {
             reads: Reads::default(),
             reads_new: Vec::new(),
             peers: BTreeMap::new(),
-            snapshots: SnapshotPolicy::new(snapshot, limits),
+            snapshots,
             admin: PendingAdmin::default(),
             configuration: None,
             cluster_id_proposed_in: None,
@@ -118,8 +120,8 @@ impl<W: RequestIds> Replica<W> {
 
     /// Advances the protocol's clock by one tick.
     pub fn tick(&mut self, disk_is_full: bool) {
-        self.core.set_unfit(disk_is_full);
         self.watch_disk_space(disk_is_full);
+        self.core.set_unfit(self.is_out_of_space());
         self.core.tick();
         self.drop_abandoned_reads();
     }

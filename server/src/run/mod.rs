@@ -267,19 +267,22 @@ fn assemble(
     let (applied, applied_known) = watch::channel(opened.storage.store.applied());
     let (roles, counters) = (Roles::new(), Arc::new(Counters::default()));
     let node = Handle::new(requests_in, control_in, applied_known, roles.reader());
-    let wal = WalThread::start(opened.storage.wal, move |progress| {
-        // The receiver is gone once the node has stopped.
-        let _ = durable_in.send(progress);
-    });
     let limits = snapshot_limits(args);
     let newest = opened.storage.newest.as_ref().map(|newest| newest.meta.last);
-    let replica = Replica::new(
+    let mut replica = Replica::new(
         members.own_id,
         opened.core,
         opened.storage.store,
         newest.unwrap_or_default(),
         limits,
     );
+    // The thread of the log prepares a segment at once.
+    let wal_stats = opened.storage.wal.stats();
+    wal_stats.limit_segments(replica.set_log_space(wal_stats.space(), false));
+    let wal = WalThread::start(opened.storage.wal, move |progress| {
+        // The receiver is gone once the node has stopped.
+        let _ = durable_in.send(progress);
+    });
     let snapshots = SnapshotManager::new(
         opened.storage.snapshots,
         opened.storage.newest,

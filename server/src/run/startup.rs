@@ -102,6 +102,7 @@ impl Startup<'_> {
         }
         let (wal, mut recovered, found) = log.open(snapshot.last, self.lock)?;
         self.snapshots.tidy(self.newest.as_ref(), &self.damaged)?;
+        wal.measure_disk();
         report_repairs(&found);
         tracing::info!(
             entries = recovered.entries.len(),

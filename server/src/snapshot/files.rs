@@ -61,6 +61,7 @@ pub(crate) fn read(disk: Arc<dyn Disk>, path: &Path) -> Result<Loaded, SnapshotE
         disk,
         dir,
         readers: Arc::default(),
+        lacks_room: Arc::default(),
     }
     .load(path)
 }
@@ -76,6 +77,7 @@ pub(crate) fn read_newest(
         disk,
         dir,
         readers: Arc::default(),
+        lacks_room: Arc::default(),
     }
     .load_newest(&mut damaged)?;
     Ok((newest.map(|(_, loaded)| loaded), damaged))

@@ -1,11 +1,12 @@
-//! Receives a snapshot from another node. The pieces go to a file that survives broken connections and restarts. Only a
-//! complete and verified file replaces the previous snapshot.
+//! Receives a snapshot from another node. The pieces go to a file that survives broken connections and restarts, unless
+//! the disk needs its space. Only a complete and verified file replaces the previous snapshot.
 
 use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::{Loaded, SnapshotDir, SnapshotError, Stored, steps};
 use crate::disk::DiskFile;
-use crate::raft::{Position, SnapshotMeta};
+use crate::raft::{Index, Position, SnapshotMeta};
 
 /// Why a piece or a complete snapshot was rejected.
 #[derive(Debug, thiserror::Error)]
@@ -62,7 +63,7 @@ pub struct Incoming {
 
 impl Incoming {
     /// Starts to receive the snapshot with this `id`, or resumes where an earlier connection or process stopped.
-    /// Removes the received parts of any other snapshot.
+    /// Removes the received parts of any other snapshot. Fails if the rest does not fit on the disk.
     pub fn begin(dir: &SnapshotDir, last: Position, id: u64, total: u64) -> Result<Incoming, SnapshotError> {
         let name = format!("recv-{:020}-{:020}-{id:016x}.part", last.index, last.term);
         let mut exists = false;
@@ -96,6 +97,16 @@ impl Incoming {
         };
         if offset > total {
             incoming.start_over()?;
+        }
+        let lacks_room = dir
+            .disk
+            .free_bytes(&dir.dir)
+            .is_some_and(|free| free < total - incoming.offset);
+        dir.lacks_room.store(lacks_room, Relaxed);
+        if lacks_room {
+            return Err(SnapshotError::disk("find room for", &incoming.path)(
+                std::io::ErrorKind::StorageFull.into(),
+            ));
         }
         Ok(incoming)
     }
@@ -188,5 +199,47 @@ impl Incoming {
             .map_err(SnapshotError::disk("empty", &self.path))?;
         self.offset = 0;
         Ok(())
+    }
+}
+
+impl Drop for Incoming {
+    fn drop(&mut self) {
+        if self.dir.is_tight(self.total) {
+            // A complete snapshot has another name by now.
+            let _ = self.dir.disk.remove(&self.path);
+        }
+    }
+}
+
+impl SnapshotDir {
+    /// Whether a snapshot of the leader was refused for lack of space since the last call. The log should then shrink.
+    pub(crate) fn incoming_lacks_room(&self) -> bool {
+        self.lacks_room.swap(false, Relaxed)
+    }
+
+    /// Whether a part that may never be completed could take the room of this node's own snapshots of `bytes`.
+    fn is_tight(&self, bytes: u64) -> bool {
+        self.disk
+            .free_bytes(&self.dir)
+            .is_some_and(|free| free / 2 < bytes)
+    }
+
+    /// Removes the parts of snapshots that end at `index_max` or before, if the disk is tight for them or for a snapshot of `bytes`. After
+    /// a failure, the next transfer removes them.
+    pub(super) fn remove_parts_if_tight(&self, index_max: Index, bytes: u64) {
+        for name in self.names().unwrap_or_default() {
+            let index = name
+                .strip_prefix("recv-")
+                .and_then(|rest| rest.split('-').next()?.parse::<Index>().ok());
+            if index.is_some_and(|index| index <= index_max)
+                && let Ok(received) = self
+                    .disk
+                    .open(&self.dir.join(&name))
+                    .and_then(|file| file.len_bytes())
+                && self.is_tight(bytes.max(received))
+            {
+                let _ = self.remove(&name);
+            }
+        }
     }
 }

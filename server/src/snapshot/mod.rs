@@ -85,6 +85,8 @@ pub struct SnapshotDir {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     readers: Arc<Readers>,
+    /// See [`SnapshotDir::incoming_lacks_room`].
+    lacks_room: Arc<AtomicBool>,
 }
 
 /// Counts the open [`Reader`]s of a directory: each has a clone of the `Arc`.
@@ -153,6 +155,7 @@ impl SnapshotDir {
             disk,
             dir: dir.to_owned(),
             readers: Arc::default(),
+            lacks_room: Arc::default(),
         };
         let mut damaged = Vec::new();
         let newest = snapshot_dir.load_newest(&mut damaged)?;
@@ -170,6 +173,7 @@ impl SnapshotDir {
         if names.iter().any(|name| name == UNFINISHED) {
             self.remove(UNFINISHED)?;
         }
+        self.remove_parts_if_tight(Index::MAX, newest.map_or(0, |newest| newest.bytes));
         for error in damaged {
             if let SnapshotError::Bad { path, .. } = error {
                 self.set_aside(path)?;
@@ -211,6 +215,7 @@ impl SnapshotDir {
         state: &Frozen,
         meta: SnapshotMeta,
     ) -> Result<Stored, SnapshotError> {
+        self.remove_parts_if_tight(meta.last.index, 0);
         let unfinished = self.dir.join(UNFINISHED);
         let (id, bytes) = self
             .write_unfinished(&unfinished, state, &meta)
@@ -265,8 +270,11 @@ impl SnapshotDir {
             .rename(unfinished, &path)
             .map_err(SnapshotError::disk("put in place", &path))?;
         self.sync()?;
+        // The leader may have sent a later snapshot while this one was written, and then this one goes too.
+        let newest = self.names().ok().and_then(|names| self.snapshots(&names).pop());
+        let newest = newest.map_or(meta.last, |(position, _)| position);
         // The new snapshot is installed, so a failure here is harmless: the next one retries the removal.
-        if let Err(error) = self.remove_before(meta.last.index, bytes > STEP_BYTES) {
+        if let Err(error) = self.remove_before(newest.index, bytes > STEP_BYTES) {
             tracing::warn!(
                 "cannot remove an older snapshot: {error}{}",
                 ctl::causes::causes(&error)

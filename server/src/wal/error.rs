@@ -123,6 +123,11 @@ impl WalError {
         }
     }
 
+    /// The error of a log that has no room for its next segment.
+    pub(super) fn no_room(path: &Path) -> WalError {
+        WalError::io("prepare the log segment", path, io::ErrorKind::StorageFull.into())
+    }
+
     /// Whether the cause is a full disk.
     pub fn is_full(&self) -> bool {
         matches!(self, WalError::Full { .. })

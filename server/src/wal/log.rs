@@ -120,6 +120,7 @@ impl Wal {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
+        let gap = scan.gap_after(snapshot, dir);
         let Scan {
             mut recovered,
             mut info,
@@ -155,7 +156,7 @@ impl Wal {
             _lock: lock,
         };
         wal.report_segments();
-        wal.continue_after(snapshot, &mut recovered, &mut info)?;
+        wal.continue_after(snapshot, gap, &mut recovered, &mut info)?;
         recovered.suspect = wal.shape.suspect();
         Ok((wal, recovered, info))
     }
@@ -165,10 +166,10 @@ impl Wal {
     fn continue_after(
         &mut self,
         snapshot: Position,
+        gap: Option<Corruption>,
         recovered: &mut Recovered,
         info: &mut RecoveryInfo,
     ) -> Result<(), WalError> {
-        let gap = recovered.base.index > snapshot.index && !mutant!(M35);
         let known = match snapshot.index.checked_sub(recovered.base.index) {
             Some(0) => Some(recovered.base.term),
             Some(behind) => recovered.entries.get(behind as usize - 1).map(|entry| entry.term),
@@ -177,23 +178,8 @@ impl Wal {
         if known == Some(snapshot.term) || held_out!(H23) && self.shape.end().index < snapshot.index {
             return Ok(());
         }
-        if gap {
+        if let Some(damage) = gap {
             let lost = self.shape.end();
-            let damage = Corruption {
-                path: self.dir.clone(),
-                offset_bytes: 0,
-                frame: self.lsn_next,
-                index_first: snapshot.index + 1,
-                index_last: Some(lost.index),
-                what: format!(
-                    "the log starts after entry {}, and no usable snapshot reaches that far",
-                    recovered.base.index
-                ),
-            };
-            if self.options.only_copy {
-                // The rest of this log is the last copy of its data.
-                return Err(WalError::Corrupt(Box::new(damage)));
-            }
             self.shape.set_suspect(lost);
             self.frame.push_suspect(lost);
             info.damage = Some(damage);
@@ -243,7 +229,7 @@ impl Wal {
     /// Like [`Wal::stage`], but splits a request that would fill more than half a segment, and stages only the entries
     /// for which the group has room. The returned rest must be staged next; the request counts as staged with its last
     /// part.
-    pub(super) fn stage_part(&mut self, io: Io) -> Result<Option<Io>, WalError> {
+    pub(crate) fn stage_part(&mut self, io: Io) -> Result<Option<Io>, WalError> {
         let bytes: u64 = io.entries.iter().map(record::entry_bytes).sum();
         if bytes <= self.options.segment_bytes / 2 {
             return self.stage(&io).map(|()| None);
@@ -287,8 +273,7 @@ impl Wal {
             return Ok(());
         }
         if self.stays_full {
-            let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-            return Err(WalError::io("prepare the log segment", &self.dir, full));
+            return Err(WalError::no_room(&self.dir));
         }
         if let Err(error) = self.make_room() {
             self.stays_full = held_out!(H43) && error.is_full();
@@ -354,7 +339,7 @@ impl Wal {
     }
 
     /// Whether another request may join the staged frame.
-    pub(super) fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         (self.frame.len_bytes() as u64) < self.group_bytes_max()
     }
 
@@ -364,7 +349,7 @@ impl Wal {
     }
 
     /// Number of the last staged request.
-    pub(super) fn staged_seq(&self) -> Option<IoSeq> {
+    pub(crate) fn staged_seq(&self) -> Option<IoSeq> {
         self.seq
     }
 
@@ -501,6 +486,7 @@ impl Wal {
         self.current = match mem::replace(&mut self.next, Next::Missing) {
             Next::Ready(segment) => segment,
             Next::Missing => {
+                self.stats.check_segment_limit(&self.dir)?;
                 let order = self.order_next();
                 Segment::prepare(&*self.disk, &self.dir, order, &self.options, 0)?
             }
@@ -508,9 +494,7 @@ impl Wal {
                 Some(segment) => segment?,
                 None => {
                     self.next = Next::Requested;
-                    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-                    let path = self.dir.join(segment::file_name(number));
-                    return Err(WalError::io("prepare the log segment", &path, full));
+                    return Err(WalError::no_room(&self.dir.join(segment::file_name(number))));
                 }
             },
         };

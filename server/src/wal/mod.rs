@@ -25,7 +25,8 @@
 //! Every segment starts with a checkpoint, the state of the log without its entries. So [`Wal::release`] can remove
 //! earlier segments as soon as a snapshot includes their entries; under load, their files become new segments. Space
 //! for one segment is always reserved ahead, so a full disk is detected while there is still room for votes and for
-//! entries already accepted. After that, the log waits for space and no request fails.
+//! entries already accepted. After that, the log waits for space and no request fails. It does the same at the
+//! limit of segments that its node sets, to leave room for the snapshot that will release them.
 //!
 //! # What it never does
 //!

@@ -4,6 +4,7 @@
 //! Written zeros spare each sync a change of metadata, and double the bytes that the disk gets. For large frames that is a loss, so
 //! after a segment of those the next one is a new file whose space is only reserved.
 
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel};
@@ -20,8 +21,10 @@ use crate::disk::Disk;
 
 /// Delay before checking a full disk for space again.
 const FULL_DISK_RETRY_DELAY: Duration = Duration::from_millis(500);
-/// How often a commit that waits for a segment checks whether the disk is full.
+/// How often a commit that waits for a segment checks whether the disk is full, and a log at its limit whether it still is.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How often the free space of the disk is measured.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 /// Spares are removed if the log grows by less than a step in this time.
 const SPARES_IDLE_TIME: Duration = Duration::from_secs(2);
 
@@ -64,6 +67,7 @@ impl Preparer {
             options,
             stats: Arc::clone(&stats),
             queue,
+            measured_at: Cell::new(Instant::now()),
         };
         let thread = thread::Builder::new()
             .name("wal-prepare".to_owned())
@@ -143,6 +147,7 @@ struct Worker {
     stats: Arc<WalStats>,
     spares: Arc<Spares>,
     queue: Receiver<Command>,
+    measured_at: Cell<Instant>,
 }
 
 impl Worker {
@@ -165,17 +170,49 @@ impl Worker {
     /// Waits for a command. An idle log gives up its spares meanwhile.
     fn next_command(&self) -> Result<Command, Closed> {
         loop {
-            match self.queue.recv_timeout(SPARES_IDLE_TIME) {
-                Ok(command) => return Ok(command),
-                Err(RecvTimeoutError::Timeout) => self.spares.clear(),
+            match self.command_before(Instant::now() + SPARES_IDLE_TIME)? {
+                Some(command) => return Ok(command),
+                None => self.spares.clear(),
+            }
+        }
+    }
+
+    /// Waits for a command until `end`, and keeps the measurement of the disk up to date.
+    fn command_before(&self, end: Instant) -> Result<Option<Command>, Closed> {
+        loop {
+            if self.measured_at.get().elapsed() >= MEASURE_INTERVAL {
+                self.measure();
+            }
+            let until = end.min(self.measured_at.get() + MEASURE_INTERVAL);
+            match self
+                .queue
+                .recv_timeout(until.saturating_duration_since(Instant::now()))
+            {
+                Ok(command) => return Ok(Some(command)),
+                Err(RecvTimeoutError::Timeout) if until == end => return Ok(None),
+                Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Err(Closed),
             }
         }
     }
 
+    /// Measures the disk, without the spares if it needs their space.
+    fn measure(&self) {
+        if !self.stats.keeps_spares() {
+            self.spares.clear();
+        }
+        self.stats.set_measured(Measured::of(&*self.disk, &self.dir));
+        self.measured_at.set(Instant::now());
+    }
+
     fn prepare_when_space_is_available(&self, order: Order) -> Result<Result<Segment, WalError>, Closed> {
         let mut used_bytes = 0;
         loop {
+            while self.stats.check_segment_limit(&self.dir).is_err() {
+                self.stats.set_full(true);
+                used_bytes = u64::MAX;
+                self.wait(FULL_DISK_POLL_INTERVAL, &mut used_bytes)?;
+            }
             match self.prepare(order, &mut used_bytes)? {
                 Err(error) if error.is_full() => {
                     self.stats.set_full(true);
@@ -193,16 +230,10 @@ impl Worker {
     /// Waits for the given time, and processes usage reports meanwhile.
     fn wait(&self, time: Duration, used_bytes: &mut u64) -> Result<(), Closed> {
         let end = Instant::now() + time;
-        loop {
-            match self
-                .queue
-                .recv_timeout(end.saturating_duration_since(Instant::now()))
-            {
-                Ok(command) => *used_bytes = command.used_bytes().max(*used_bytes),
-                Err(RecvTimeoutError::Timeout) => return Ok(()),
-                Err(RecvTimeoutError::Disconnected) => return Err(Closed),
-            }
+        while let Some(command) = self.command_before(end)? {
+            *used_bytes = command.used_bytes().max(*used_bytes);
         }
+        Ok(())
     }
 
     fn prepare(&self, order: Order, used_bytes: &mut u64) -> Result<Result<Segment, WalError>, Closed> {
@@ -216,10 +247,7 @@ impl Worker {
             self.spares.take(&unfinished, segment_bytes)
         };
         let begun = UnfinishedSegment::begin(disk, unfinished, recycled, order, segment_bytes, &self.options);
-        if !self.stats.keeps_spares() {
-            self.spares.clear();
-        }
-        self.stats.set_measured(Measured::of(disk, &self.dir));
+        self.measure();
         let mut filling = match begun {
             Ok(filling) => filling,
             Err(error) => return Ok(Err(error)),

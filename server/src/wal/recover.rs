@@ -210,6 +210,19 @@ impl Scan {
         }
     }
 
+    /// The damage of a log that starts after the newest usable snapshot.
+    pub(super) fn gap_after(&self, snapshot: Position, dir: &Path) -> Option<Corruption> {
+        let base = self.recovered.base.index;
+        (base > snapshot.index && !mutant!(M35)).then(|| Corruption {
+            path: dir.to_owned(),
+            offset_bytes: 0,
+            frame: self.lsn_next,
+            index_first: snapshot.index + 1,
+            index_last: Some(self.shape.end().index),
+            what: format!("the log starts after entry {base}, and no usable snapshot reaches that far"),
+        })
+    }
+
     /// Durably removes what follows the intact frames, and keeps a copy of it. Can be interrupted and repeated.
     pub(super) fn clean(
         &mut self,

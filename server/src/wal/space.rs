@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::segment::{is_unfinished, number_of, unfinished_number_of};
 use crate::disk::Disk;
 use crate::raft::Index;
 
@@ -38,15 +39,31 @@ impl LogSpace {
 }
 
 /// The file system of a log at one moment.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Measured {
     pub(crate) free_bytes: u64,
+    /// The segments of the log, with the one in preparation.
+    pub(crate) segments: u64,
+    /// The files of released segments that wait to be used again.
+    pub(crate) spares: u64,
 }
 
 impl Measured {
     /// `None` if the disk does not tell its size.
     pub(super) fn of(disk: &dyn Disk, dir: &Path) -> Option<Measured> {
         let free_bytes = disk.free_bytes(dir)?;
-        Some(Measured { free_bytes })
+        let mut measured = Measured {
+            free_bytes,
+            ..Measured::default()
+        };
+        // In this order, a segment that is removed meanwhile is not counted twice.
+        for name in disk.list(dir).ok()? {
+            if number_of(&name).or_else(|| unfinished_number_of(&name)).is_some() {
+                measured.segments += 1;
+            } else if is_unfinished(&name) {
+                measured.spares += 1;
+            }
+        }
+        Some(measured)
     }
 }

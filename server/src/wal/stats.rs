@@ -1,10 +1,12 @@
 //! Counters of the log, readable from any thread.
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::error::WalError;
 use super::log::HeldSegment;
 use super::space::{LogSpace, Measured};
 
@@ -22,6 +24,8 @@ pub struct WalStats {
     /// Synced steps in the preparation of segments.
     preparation_syncs: AtomicU64,
     segments: AtomicU64,
+    /// The most segments that the log may have, with the one in preparation; 0 for any number.
+    segments_max: AtomicU64,
     full: AtomicBool,
     forgoes_spares: AtomicBool,
     space: Mutex<LogSpace>,
@@ -42,8 +46,8 @@ pub struct WalStatsSnapshot {
     pub sync_ns_max: u64,
     /// Segments on disk, without the one in preparation.
     pub segments: u64,
-    /// There is no disk space for the next segment. The rest of the current one is reserved for votes and for entries
-    /// already accepted. The log continues by itself once there is space.
+    /// There is no disk space for the next segment, or a snapshot needs it. The rest of the current one is reserved for votes and for
+    /// entries already accepted. The log continues by itself once there is space.
     pub full: bool,
 }
 
@@ -84,6 +88,19 @@ impl WalStats {
 
     pub(super) fn set_full(&self, full: bool) {
         self.full.store(full, Relaxed);
+    }
+
+    /// Limits the log to this many segments, with the one in preparation. At the limit, it behaves as on a full disk.
+    pub(crate) fn limit_segments(&self, segments_max: u64) {
+        self.segments_max.store(segments_max, Relaxed);
+    }
+
+    /// Fails like a full disk unless the log in `dir` may get another segment.
+    pub(super) fn check_segment_limit(&self, dir: &Path) -> Result<(), WalError> {
+        if (1..=self.segments.load(Relaxed)).contains(&self.segments_max.load(Relaxed)) {
+            return Err(WalError::no_room(dir));
+        }
+        Ok(())
     }
 
     /// Whether the disk has room for spare segments.

@@ -94,6 +94,11 @@ impl WalHandle {
         self.stats.space()
     }
 
+    /// See [`WalStats::limit_segments`].
+    pub(crate) fn limit_segments(&self, segments_max: u64) {
+        self.stats.limit_segments(segments_max);
+    }
+
     /// Whether to give up the spare segments, because snapshots need their space.
     pub(crate) fn forgo_spares(&self, forgoes: bool) {
         self.stats.set_forgoes_spares(forgoes);

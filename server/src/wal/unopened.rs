@@ -116,6 +116,10 @@ impl UnopenedLog {
                         what: "the frame is incomplete".to_owned(),
                     })));
                 }
+                if let Some(gap) = scan.gap_after(snapshot, &dir).filter(|_| options.only_copy) {
+                    // The rest of this log is the last copy of its data.
+                    return Err(WalError::Corrupt(Box::new(gap)));
+                }
                 scan.clean(&*disk, &dir, &options)?;
                 scan
             }

@@ -135,3 +135,33 @@ async fn a_log_does_not_fill_a_disk_that_is_smaller_than_its_limit() {
     }
     assert_eq!(get(&mut client, writes).await, writes.to_string());
 }
+
+#[tokio::test]
+#[ignore = "needs the right to mount a disk of its own"]
+async fn deletes_free_a_disk_that_the_data_has_filled() {
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = dir.path().join("node1");
+    fs::create_dir(&data_dir).unwrap();
+    let mut node = Node::start_on_small_disk("node1", &data_dir, "--port 0 --single-node", 120 << 20);
+    let mut client = client(node.port().await);
+    let insert = |number: u32| timed(calls::put(&format!("fresh{number}"), &"x".repeat(VALUE_BYTES)));
+    // Beside two segments, 44 MiB fit twice.
+    for number in 0..80 {
+        eventually("an insert", async || client.put(insert(number)).await).await;
+    }
+    let mut refused = 0;
+    for number in 80..120 {
+        refused += u32::from(client.put(insert(number)).await.is_err());
+    }
+    assert!(refused >= 32, "{refused}");
+    for number in 0..120 {
+        let delete = proto::raft::DeleteRequest {
+            key: format!("fresh{number}"),
+            ..Default::default()
+        };
+        eventually("a delete", async || client.delete(timed(delete.clone())).await).await;
+    }
+    for number in 0..240 {
+        eventually("a write", async || put(&mut client, number).await).await;
+    }
+}

@@ -14,7 +14,7 @@ use server::raft::{
 };
 use server::replica::{Clocks, Effects, PeerInfo, PendingRequest, Replica, RequestIds};
 use server::simulation::WatchCursor;
-use server::simulation::internal::{CommitRecord, LOG_DIR, Storage, report_log_space, start};
+use server::simulation::internal::{CommitRecord, LOG_DIR, Storage, commit_group, report_log_space, start};
 use server::snapshot::{SnapshotDir, Stored};
 use server::wal::{Wal, WalError, WalOptions};
 
@@ -64,12 +64,14 @@ pub(super) struct Node {
     queue: VecDeque<Io>,
     /// How many requests at the front of the queue are being written.
     writing: usize,
-    /// Requests that the log has staged but not yet synced.
+    /// Requests that the log has begun, and that are not yet reported as synced.
     unsynced: Vec<Io>,
+    /// The parts of these requests that the log has not staged yet.
+    unstaged: VecDeque<Io>,
     /// A write is in progress.
     disk_busy: bool,
-    /// The last request that was staged.
-    staged: IoSeq,
+    /// The last request that is whole on disk.
+    synced: IoSeq,
     disk_full: bool,
     /// Log entries up to here may be deleted once all queued requests are written.
     release: Option<Index>,
@@ -157,8 +159,9 @@ impl Node {
             queue: VecDeque::new(),
             writing: 0,
             unsynced: Vec::new(),
+            unstaged: VecDeque::new(),
             disk_busy: false,
-            staged: 0,
+            synced: 0,
             disk_full: false,
             release: None,
             connections: BTreeMap::new(),
@@ -188,7 +191,7 @@ impl Node {
 
     pub(super) fn tick(&mut self, actions: &mut Actions) {
         self.replica.set_time(self.now);
-        report_log_space(&mut self.replica, &self.wal);
+        report_log_space(&mut self.replica, &self.wal, &self.snapshots);
         self.replica.tick(self.disk_full);
         if let Some(record) = CommitRecord::of(self.core()) {
             self.disk
@@ -236,35 +239,33 @@ impl Node {
     /// The current disk write has ended. Returns false if the disk was full and the write has to be retried. After an error the node
     /// cannot continue.
     pub(super) fn write_done(&mut self, actions: &mut Actions) -> Result<bool, WalError> {
-        match self.flush() {
-            Ok(seq) => {
-                (self.disk_full, self.disk_busy) = (false, false);
-                actions.synced.append(&mut self.unsynced);
-                self.replica.durable(seq);
-                self.after_input(actions);
-                Ok(true)
-            }
-            Err(error) if error.is_full() => {
-                self.disk_full = true;
-                Ok(false)
-            }
-            Err(error) => Err(error),
+        self.disk_full = match self.flush() {
+            Ok(()) => false,
+            Err(error) if error.is_full() => true,
+            Err(error) => return Err(error),
+        };
+        self.disk_busy = self.disk_full;
+        let synced = self.unsynced.partition_point(|io| io.seq <= self.synced);
+        if synced > 0 {
+            actions.synced.extend(self.unsynced.drain(..synced));
+            self.replica.durable(self.synced);
+            self.after_input(actions);
         }
+        Ok(!self.disk_full)
     }
 
     /// Writes and syncs the requests in progress, without reporting it to the replica.
-    pub(super) fn flush(&mut self) -> Result<IoSeq, WalError> {
+    pub(super) fn flush(&mut self) -> Result<(), WalError> {
+        let begun = std::mem::take(&mut self.writing).min(self.queue.len());
+        self.unstaged.extend(self.queue.iter().take(begun).cloned());
+        self.unsynced.extend(self.queue.drain(..begun));
         // Requests that were staged before the disk was full are still staged.
-        for io in self
-            .queue
-            .drain(..std::mem::take(&mut self.writing).min(self.queue.len()))
-        {
-            self.wal.stage(&io)?;
-            self.staged = io.seq;
-            self.unsynced.push(io);
+        loop {
+            self.synced = commit_group(&mut self.wal, &mut self.unstaged)?.unwrap_or(0);
+            if self.unstaged.is_empty() {
+                return Ok(());
+            }
         }
-        self.wal.commit()?;
-        Ok(self.staged)
     }
 
     /// Requests to the log that are not known to be synced.

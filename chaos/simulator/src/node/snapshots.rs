@@ -81,10 +81,12 @@ impl Node {
             let connection = self.connections.get(&peer).map(|epoch| (term, *epoch));
             // A late acknowledgement of older entries also leads to a second snapshot, although the log was kept.
             let base = self.core().base().index;
-            if self
-                .snapshots_sent
-                .get(&peer)
-                .is_some_and(|(sent_on, last)| Some(*sent_on) == connection && *last < base)
+            // A disk that is almost full keeps no entries for followers.
+            if !self.disk.is_small()
+                && self
+                    .snapshots_sent
+                    .get(&peer)
+                    .is_some_and(|(sent_on, last)| Some(*sent_on) == connection && *last < base)
             {
                 actions.starved = Some(peer);
             }

@@ -148,3 +148,36 @@ fn without_ptrace_a_run_is_refused_before_it_starts() {
         "{printed}"
     );
 }
+
+/// After large frames, the reference store writes into segments whose space is reserved, and whose zeros were never written.
+#[test]
+#[ignore = "slow; `.ci/lab disks` runs it"]
+fn the_reference_store_survives_torn_cuts_in_segments_without_written_zeros() {
+    // A start fills its first segments with zeros, so each cut lets some pass.
+    let cuts = [
+        "after: create, files: 'wal/*.tmp', skip: 1",
+        "after: resize, files: 'wal/*.tmp', skip: 1",
+        "before: rename, files: 'wal/*', skip: 2",
+        "after: rename, files: 'wal/*', skip: 2",
+        "before: sync, files: 'wal/*.seg', skip: 55",
+        "before: rename, files: 'snapshots/*'",
+    ];
+    let cut = |on| {
+        format!(
+            "power-loss: {{ target: n1, torn: true, model: posix, on: {{ {on} }}, within: 40s, for: 50ms }}"
+        )
+    };
+    let cuts = cuts.map(cut);
+    let scenario = scenario(&cuts.each_ref().map(String::as_str)).replace(
+        "rate: 80/s, clients: 4, fresh_keys: 90%",
+        "rate: 15/s, clients: 16, keys: 20, value_size: 700000, timeout: 10s",
+    );
+    let scratch = Scratch::new();
+    let output = scratch.run(
+        &scratch.write(&scenario),
+        &["--nodes", "1", "--with", "snapshot-entries=100"],
+    );
+    printed(&output, 0);
+    assert_eq!(faults(&scratch).len(), cuts.len());
+    scratch.wait_until_gone();
+}

@@ -1,0 +1,98 @@
+//! Checks for room on the disk before work is taken on: the writes that a leader proposes, and the segments that the log allocates.
+//! `disk_space` has the arithmetic.
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::storage::{Command, command::Kind};
+
+use super::effects::RequestIds;
+use super::turn::Replica;
+use crate::raft::{Position, Refused, RoleKind};
+use crate::wal::LogSpace;
+
+/// The log may take this many times the bytes after which a snapshot is due: twice for followers that lag, once until the snapshot
+/// begins, and once while it is written.
+const LOG_LIMIT_FACTOR: u64 = 4;
+/// More than the entries that a leader has not applied can take, so that they need not be counted.
+const AMPLE_BYTES: u64 = 1 << 30;
+
+impl<W: RequestIds> Replica<W> {
+    /// Sets the disk space of the log, before a tick, and whether the leader's snapshot has found no room beside it. Returns the most
+    /// segments that the log may have from now on.
+    pub(crate) fn set_log_space(&mut self, space: LogSpace, incoming_lacks_room: bool) -> u64 {
+        let (snapshots, state_bytes) = (&mut self.snapshots, self.store.snapshot_bytes());
+        snapshots.disk.update(space, snapshots.taking);
+        snapshots.disk.incoming_lacks_room = incoming_lacks_room;
+        let (disk, limit) = (
+            &self.snapshots.disk,
+            self.snapshots.limits.disk_bytes_for(state_bytes),
+        );
+        let unapplied = self.unapplied_bytes_if_tight().unwrap_or(0);
+        let segments_max = disk.segments_max(state_bytes + unapplied, limit.saturating_mul(LOG_LIMIT_FACTOR));
+        // No snapshot frees uncommitted entries, and committing them may take an election, for which the log must be written.
+        let waits_in_vain = self.core.disk_is_stalled() && disk.log.bytes_up_to(self.store.applied()) == 0;
+        let snapshot_is_too_large =
+            self.snapshots.taking.is_none() && disk.snapshot_room().is_some_and(|room| room < state_bytes);
+        // If other files have taken the room of the snapshot, a leader accepts only deletes, and they may make it fit again.
+        let awaits_deletes = self.core.role() == RoleKind::Leader
+            && self.store.applied() == self.core.last().index
+            && snapshot_is_too_large;
+        if disk.is_full && (waits_in_vain || awaits_deletes) {
+            segments_max.max(disk.log.removable_at.len() as u64 + 2)
+        } else {
+            segments_max
+        }
+    }
+
+    /// Whether the disk may soon have no room for a snapshot.
+    pub(crate) fn is_low_on_space(&self) -> bool {
+        self.snapshots.disk.is_low(self.store.snapshot_bytes())
+    }
+
+    /// Whether this node refuses puts for lack of space, as of the last tick.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        let disk = &self.snapshots.disk;
+        disk.is_full || disk.is_at_data_limit(self.store.snapshot_bytes())
+    }
+
+    /// The bytes by which further proposals may enlarge the state. `None` if the disk sets them no limit.
+    pub(super) fn room_for_proposals(&self) -> Option<u64> {
+        let growth = self.snapshots.disk.growth_max(self.store.snapshot_bytes())?;
+        let unapplied = self.unapplied_bytes_if_tight()?;
+        (self.core.role() == RoleKind::Leader).then(|| growth.saturating_sub(unapplied))
+    }
+
+    /// The bytes of the entries that may still add to the state, unless the disk has ample room.
+    fn unapplied_bytes_if_tight(&self) -> Option<u64> {
+        let growth = self.snapshots.disk.growth_max(self.store.snapshot_bytes())?;
+        (growth < AMPLE_BYTES).then(|| self.core.bytes_after(self.store.applied()))
+    }
+
+    /// Proposes a write, and takes its bytes from the [`room`](Self::room_for_proposals). A write that shrinks the state needs space only
+    /// in the log.
+    pub(super) fn propose_within(
+        &mut self,
+        room: &mut Option<u64>,
+        payload: Bytes,
+    ) -> Result<Position, Refused> {
+        let Some(room) = room else {
+            return self.core.propose(payload);
+        };
+        match room.checked_sub(payload.len() as u64) {
+            Some(left) if !self.is_out_of_space() => {
+                self.core.propose_unless(false, payload).inspect(|_| *room = left)
+            }
+            _ if shrinks_state(&payload) && self.store.snapshot_bytes() > 0 => {
+                self.core.propose_unless(self.snapshots.disk.is_full, payload)
+            }
+            _ if self.is_out_of_space() => Err(Refused::Unfit),
+            // The writes in flight may turn out to replace values, and then there is room again.
+            _ => Err(Refused::Overloaded),
+        }
+    }
+}
+
+fn shrinks_state(payload: &Bytes) -> bool {
+    let kind = Command::decode(payload.clone()).map(|command| command.kind);
+    matches!(kind, Ok(Some(Kind::Delete(_) | Kind::CloseSession(_))))
+}
