@@ -81,8 +81,8 @@ stores:
           - violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation converges=liveness?
           - liveness allowed(stale-reads) converges=liveness index_order=not-promised linearizable=not-promised
         reason: >-
-          Findings, all after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`; reads return the old
-          leader's values; and that server needs minutes to catch up, as in `nats-slow-rollback`.
+          Findings, all after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`, and the old leader needs
+          minutes to catch up, as in `nats-slow-rollback`. Reads also go back as in `rare-reads`, which proves no broken guarantee.
       - scenarios: [leader-isolated]
         versions: 2.15.3
         verdicts:
@@ -97,11 +97,13 @@ stores:
           - >-
             violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation
             faults_effective=inconclusive?
-        reason: A finding. When the partition of a former leader ends, reads at other servers return its old values.
+        reason: >-
+          When the partition of a former leader ends, reads at other servers return its old values, as its makers describe (nats-server
+          6970 and 7146). That proves no broken guarantee. The check compares all reads at a server, and monotonic reads bind one client.
       - scenarios: [minority-partition]
         versions: 2.15.3
         verdicts: [pass]
-        reason: That finding does not show in every run.
+        reason: Those reads do not show in every run.
       - scenarios: [flapping-leader]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: The end of a partition closes its connections. If they are not open again during the next, that has nothing to drop.
@@ -152,7 +154,7 @@ stores:
         verdicts: [pass, 'liveness catches_up=liveness? converges=liveness? serves_again=liveness?']
         reason: >-
           A finding, as in `postgres-clock-jump`. Patroni 3.0.2 sleeps for an hour if its loop runs while the clock is off by one. Its lock
-          or its replication slot is gone meanwhile.
+          or its replication slot is gone meanwhile. It is mended upstream (Patroni 3612).
       - scenarios: [handover-and-crash, old-messages]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: Patroni refuses a switchover to any but the synchronous standby, and a primary that is cut off does not answer the request.
@@ -269,16 +271,16 @@ stores:
           - inconclusive adapter=inconclusive linearizable=inconclusive faults_effective=inconclusive?
           - violation forbidden(not-linearizable) linearizable=violation faults_effective=inconclusive?
         reason: >-
-          A finding. A node repeats a command when its connection to the leader breaks. A write is then applied twice, and a swap that
-          was applied is answered with a mismatch.
+          A node repeats a command when its connection to the leader breaks, as its makers document. A write is then applied twice, and a
+          swap that was applied is answered with a mismatch. Their remedy is `protect_against_dups`, which `put` of this version rejects.
       - scenarios: [two-of-five]
         versions: 0.17.5
         verdicts: [pass, inconclusive adapter=inconclusive linearizable=inconclusive]
-        reason: The same finding, for swaps that are in flight when nodes are killed.
+        reason: The same repeated commands, for swaps that are in flight when nodes are killed.
       - scenarios: [flapping-leader]
         versions: 0.17.5
         verdicts: [pass, violation forbidden(not-linearizable) linearizable=violation online=violation]
-        reason: The same finding. A write that was overwritten comes back when the partition of its node ends.
+        reason: The same repeated commands. A write that was overwritten comes back when the partition of its node ends.
       - scenarios: [deposed-leaders]
         versions: 0.17.5
         verdicts: [pass, liveness nodes_serve=liveness]

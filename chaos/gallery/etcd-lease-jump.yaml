@@ -1,4 +1,5 @@
 # The leader looks for expired leases by its wall clock, so they outlast their TTL by the jump: etcd issue 12291.
+# It was mended upstream in 2020: https://github.com/etcd-io/etcd/pull/12292.
 name: etcd-lease-jump
 about: The leader's clock jumps back while leases run.
 

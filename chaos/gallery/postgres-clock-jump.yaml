@@ -1,5 +1,6 @@
 # Patroni 3 schedules its loop by the wall clock, so it sleeps for as long as that clock is set back. Meanwhile it neither renews its lock
 # nor demotes its server, and another one is promoted beside it: https://github.com/patroni/patroni/issues/3560.
+# It is mended upstream: https://github.com/patroni/patroni/pull/3612.
 name: postgres-clock-jump
 about: The clock of the primary is set back by a minute, and then its node is cut off.
 
