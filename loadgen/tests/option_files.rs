@@ -1,5 +1,6 @@
 //! Options from `--config` and `--ycsb`, and a load that runs until it is stopped.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::Stdio;
 
@@ -20,6 +21,8 @@ async fn ends(folder: &TempDir, text: &str, line: &str, code: i32) -> String {
     let mut command = loadgen(&words(line));
     let output = command
         .current_dir(folder)
+        .envs([("JOB", "nightly"), ("STORE_TOKEN", PASSWORD)])
+        .env("PWD", folder.path())
         .env_remove("GITHUB_STEP_SUMMARY")
         .output();
     let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
@@ -131,6 +134,93 @@ async fn a_token_in_a_file_is_in_no_output() {
     assert!(assert_no_file_has_the_password(&folder.path().join("run")) > 2);
     let printed = ends(&folder, &text.replace("target", "taget"), "run --config file", 2).await;
     assert!(!printed.contains(PASSWORD), "{printed}");
+}
+
+#[tokio::test]
+async fn variables_are_filled_in_and_a_secret_only_where_it_is_masked() {
+    let (stub, folder) = (Stub::start(1).await, TempDir::new().unwrap());
+    let text = format!(
+        "target: 'raft://{{env.STORE_TOKEN.url}}@{}'\nkey-prefix: '{{env.JOB}}-{{env.WHITEWATER_UNSET}}{{tag}}'\nout: '{{env.PWD}}/run'",
+        stub.endpoints()[0]
+    );
+    let printed = ends(&folder, &text, "run --config file -r 500 -n 20 --timeout 1m", 0).await;
+    assert!(
+        printed.contains("WHITEWATER_UNSET is not set") && !printed.contains(PASSWORD),
+        "{printed}"
+    );
+    let command = recorded(&folder).0;
+    assert!(
+        command.contains("--key-prefix=nightly-{tag} ") && command.contains("raft://***@"),
+        "{command}"
+    );
+    assert!(assert_no_file_has_the_password(&folder.path().join("run")) > 2);
+    for (text, said) in [
+        ("key-prefix: '{env.STORE_TOKEN}'", "holds a secret"),
+        ("name: '{env.STORE_TOKEN.base64}'", "holds a secret"),
+        ("rate: '{env.STORE_TOKEN}'", "holds a secret"),
+        ("node-arg: [--word, '{env.STORE_TOKEN}']", "holds a secret"),
+        (
+            "target: 'nothing://user:{env.STORE_TOKEN}@127.0.0.1:0'",
+            "nothing",
+        ),
+        ("name: {env.JOB}", "in quotes"),
+    ] {
+        let printed = ends(&folder, text, "run --config file", 2).await;
+        assert!(
+            printed.contains(said) && !printed.contains(PASSWORD),
+            "{text}: {printed}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_limits_of_a_file_reach_the_run() {
+    let folder = TempDir::new().unwrap();
+    let throttled = "recordcount=10\ntarget=100\nmaxexecutiontime=1\noperationcount=2000000000";
+    let line = "run --target null:// --timeout 1m --no-report -o run";
+    let flags = "--ycsb file --clients 4 --arrival constant";
+    let printed = ends(&folder, throttled, &format!("{line} {flags}"), 0).await;
+    assert!(printed.contains("time limit first, after 100 of"), "{printed}");
+    assert_eq!(recorded(&folder).1["load"]["max_in_flight"], 4);
+    ends(
+        &folder,
+        "max-in-flight: 3",
+        &format!("{line} --config file --closed -n 50"),
+        0,
+    )
+    .await;
+    assert_eq!(recorded(&folder).1["load"]["arrivals"]["closed"]["clients"], 3);
+}
+
+/// The fixtures are never rewritten. Release d67d1d04 has recorded the options in the `.txt` files for them.
+#[tokio::test]
+async fn the_files_of_a_release_keep_their_meaning() {
+    let folder = TempDir::new().unwrap();
+    for (flag, text, options) in [
+        (
+            "config",
+            include_str!("fixtures/d67d1d04/options.yaml"),
+            include_str!("fixtures/d67d1d04/options.txt"),
+        ),
+        (
+            "ycsb",
+            include_str!("fixtures/d67d1d04/workload"),
+            include_str!("fixtures/d67d1d04/workload.txt"),
+        ),
+    ] {
+        ends(
+            &folder,
+            text,
+            &format!("run --{flag} file --target=null:// --timeout=1m --seed=1 -o run"),
+            0,
+        )
+        .await;
+        let command = recorded(&folder).0;
+        assert_eq!(
+            BTreeSet::from_iter(command.split(' ')),
+            BTreeSet::from_iter(options.lines())
+        );
+    }
 }
 
 #[tokio::test]

@@ -144,7 +144,10 @@ fn too_thin(config: &LoadConfig, operations: Option<NonZeroU64>) -> Option<Strin
 
 /// `name` is unique to the run and becomes part of its keys and values.
 pub(super) fn load_config(args: &RunArgs, name: &str, seed: u64) -> Result<LoadConfig, CommandError> {
-    let arrivals = args.pace.arrivals().map_err(CommandError::usage)?;
+    let arrivals = args
+        .pace
+        .arrivals(args.load.max_in_flight)
+        .map_err(CommandError::usage)?;
     let duration = args.load.duration(&arrivals).map_err(CommandError::usage)?;
     let config = LoadConfig {
         workload: args.work.workload(name),
@@ -334,9 +337,7 @@ async fn load(
         .operations
         .filter(|wanted| planned < wanted.get() && !data.stopped)
     {
-        edges::say!(
-            "warning: the time of the run was over after {planned} of {operations} operations: use a longer --duration or plan"
-        );
+        edges::say!("note: the run reached its time limit first, after {planned} of {operations} operations");
     }
     Ok((data, sampler))
 }

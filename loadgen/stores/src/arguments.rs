@@ -135,7 +135,8 @@ fn own_pipe() -> Option<RawFd> {
     pipe.parse().ok().filter(|_| pid.parse() == Ok(process::id()))
 }
 
-fn masked(arguments: &[OsString]) -> Vec<OsString> {
+/// The arguments as the list of processes and the records show them.
+pub fn masked(arguments: &[OsString]) -> Vec<OsString> {
     let one = |(at, argument): (usize, &OsString)| {
         let text = argument.to_string_lossy();
         let masked = match text.split_once('=') {

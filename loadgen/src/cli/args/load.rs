@@ -49,9 +49,9 @@ pub(in super::super) struct LoadArgs {
     /// Time limit of an operation, with its redirects and retries.
     #[arg(long, value_parser = units::duration, default_value = "2s", value_name = "DURATION")]
     pub(in super::super) timeout: Duration,
-    /// Maximum number of operations in flight.
-    #[arg(long, value_parser = units::count, default_value = "4096", value_name = "N", hide_short_help = true)]
-    pub(in super::super) max_in_flight: u64,
+    /// Maximum number of operations in flight [default: 4096, or the clients of a closed loop]
+    #[arg(long, value_parser = units::count, value_name = "N", hide_short_help = true)]
+    pub(in super::super) max_in_flight: Option<u64>,
     /// What to do with arrivals when --max-in-flight is reached.
     #[arg(long, value_enum, default_value = "queue", hide_short_help = true)]
     pub(in super::super) overflow: OverflowArg,
@@ -68,6 +68,7 @@ pub(in super::super) struct LoadArgs {
 }
 
 const DURATION_DEFAULT: Duration = Duration::from_secs(30);
+const IN_FLIGHT_DEFAULT: u64 = 4096;
 
 impl LoadArgs {
     /// The measured time; with `--operations`, its upper limit.
@@ -83,7 +84,10 @@ impl LoadArgs {
     }
 
     pub(in super::super) fn in_flight(&self) -> Result<usize, String> {
-        check_limit(self.max_in_flight, "operations in flight")
+        check_limit(
+            self.max_in_flight.unwrap_or(IN_FLIGHT_DEFAULT),
+            "operations in flight",
+        )
     }
 
     pub(in super::super) fn overflow(&self) -> Overflow {

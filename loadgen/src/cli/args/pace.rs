@@ -53,7 +53,8 @@ pub(in super::super) struct PaceArgs {
 }
 
 impl PaceArgs {
-    pub(in super::super) fn arrivals(&self) -> Result<Arrivals, String> {
+    /// A closed loop has no more clients than `in_flight_max`.
+    pub(in super::super) fn arrivals(&self, in_flight_max: Option<u64>) -> Result<Arrivals, String> {
         if let Some(stages) = &self.stages {
             let spacing = match self.arrival.as_deref() {
                 None | Some("poisson") => Spacing::Poisson,
@@ -69,7 +70,7 @@ impl PaceArgs {
         }
         match (self.rate, self.closed, &self.arrival) {
             (None, true, _) => Ok(Arrivals::Closed {
-                clients: check_limit(self.clients, "clients")?,
+                clients: check_limit(self.clients.min(in_flight_max.unwrap_or(u64::MAX)), "clients")?,
             }),
             (None, false, None) => Err(CHOOSE_A_LOOP.into()),
             (rate, _, arrival) => {

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::path::Path;
+use std::slice;
 
 use clap::{Arg, ArgAction, Command};
+use edges::secrets::MASK;
 use hosts::yaml::{EXTENSION_PREFIX, Problem, Spanned, nearest, parse_yaml, read_yaml};
 use serde::Deserialize;
 use serde_json::Value;
-use stores::endpoints::mask_text;
 
-use super::{Given, Setting, named};
+use super::{Given, PROGRAM, Setting, named, variables};
 
 /// A value as it is written, so that `007` or `no` stays that text.
 #[derive(Deserialize)]
@@ -21,20 +22,9 @@ struct Written(String);
 pub(super) fn read(path: &Path, given: &Given<'_>) -> Result<Vec<Setting>, String> {
     let file = path.display().to_string();
     let parse = |text: &str| {
-        settings(text, given).map_err(|problem| problem.describe(&file, text).trim_end().to_owned())
+        settings(&file, text, given).map_err(|problem| problem.describe(&file, text).trim_end().to_owned())
     };
-    let settings = read_yaml(path, parse).map_err(|error| format!("cannot read {file}: {error}"))??;
-    let names = settings.iter().map(|(name, _)| name.as_str());
-    let mut unused = Vec::from_iter(names.filter(|name| named(given.command, name).is_none()));
-    unused.dedup();
-    if !unused.is_empty() {
-        edges::say!(
-            "warning: these options of {file} have no effect on `loadgen {}`: {}",
-            given.command.get_name(),
-            unused.join(", ")
-        );
-    }
-    Ok(settings)
+    read_yaml(path, parse).map_err(|error| format!("cannot read {file}: {error}"))?
 }
 
 /// Whether each use of an option adds to the others. A list of nodes is replaced as a whole.
@@ -42,7 +32,7 @@ pub(super) fn is_repeatable(option: &Arg) -> bool {
     matches!(option.get_action(), ArgAction::Append) && option.get_value_delimiter().is_none()
 }
 
-fn settings(text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
+fn settings(file: &str, text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
     let mut entries = parse_yaml::<BTreeMap<String, Spanned<Value>>>(text)?;
     entries.retain(|key, _| !key.starts_with(EXTENSION_PREFIX));
     let preloads = ["preset", "ycsb"]
@@ -54,8 +44,7 @@ fn settings(text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
         let name = key.replace('_', "-");
         let name = if name == "thresholds" { "threshold" } else { &name };
         // The file of a run also serves the commands that prepare it.
-        let option =
-            named(given.command, name).or_else(|| named(given.program.find_subcommand("run")?, name));
+        let option = named(given.command, name).or_else(|| named(PROGRAM.find_subcommand("run")?, name));
         let Some(option) = option.filter(|_| !["config", "help"].contains(&name)) else {
             let problem = refuse(format!(
                 "`{key}` is not an option of `loadgen {}` in a file",
@@ -67,13 +56,33 @@ fn settings(text: &str, given: &Given<'_>) -> Result<Vec<Setting>, Problem> {
                 None => problem,
             });
         };
+        // An alias stands for its option.
+        let name = option.get_long().unwrap_or(name);
+        if value
+            .as_object()
+            .is_some_and(|map| map.keys().any(|key| key.starts_with("env.")))
+        {
+            return Err(refuse(format!(
+                "put the value of `{key}` in quotes, or YAML takes its braces for a map"
+            )));
+        }
+        let fill = |texts: &[String]| variables::fill(name, texts, file).map_err(refuse);
         if option.get_action().takes_values() {
             let texts = texts(option, &value, || as_written(text, &key));
-            for text in texts.map_err(|shape| refuse(format!("`{key}` takes {shape} on the command line")))? {
-                check(option, &text).map_err(|why| refuse(format!("`{key}` is not valid: {why}")))?;
+            let texts =
+                texts.map_err(|shape| refuse(format!("`{key}` takes {shape} on the command line")))?;
+            for text in fill(&texts)? {
+                // A value with a secret is left to the parser of the whole command line, whose errors mask it.
+                if !variables::shown(name, slice::from_ref(&text))[0]
+                    .to_string_lossy()
+                    .contains(MASK)
+                {
+                    check(option, &text).map_err(|why| refuse(format!("`{key}` is not valid: {why}")))?;
+                }
                 settings.push((name.to_owned(), Some(text)));
             }
-        } else if scalar(&value)
+        } else if fill(scalar(&value).as_slice())?
+            .first()
             .and_then(|text| text.parse().ok())
             .ok_or_else(|| refuse(format!("`{key}` takes true or false")))?
         {
@@ -131,11 +140,8 @@ fn as_written(text: &str, key: &str) -> Option<String> {
     Some(written)
 }
 
-/// Parses a value alone, so that an error can name its line. A value with a secret is left to the parser of the whole command line.
+/// Parses a value alone, so that an error can name its line.
 fn check(option: &Arg, text: &str) -> Result<(), String> {
-    if mask_text(text) != text {
-        return Ok(());
-    }
     let alone = Arg::new("value")
         .long("value")
         .value_parser(option.get_value_parser().clone());

@@ -4,15 +4,20 @@
 //! recorded command repeats a run without the file.
 
 mod config;
+mod precedence;
+#[cfg(test)]
+mod tests;
+mod variables;
 mod ycsb;
 
-use std::cell::LazyCell;
 use std::ffi::OsString;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use clap::{Arg, Args, Command, CommandFactory};
 
+use self::precedence::OPEN_LOOP;
 use super::args::Cli;
 
 /// Only for the help: the parser never sees these flags with a value.
@@ -21,7 +26,8 @@ pub(in crate::cli) struct OptionFileArgs {
     /// YAML file with options of this command, such as `rate: 5k`.
     ///
     /// Its keys are the long options without their dashes. A switch takes true or false, and a repeatable option a list. The command line
-    /// takes precedence, but adds to a list.
+    /// takes precedence, but adds to a list. A limit on the load holds unless you replace that limit. `{env.NAME}` is an environment
+    /// variable.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Workload file of YCSB, such as workloads/workloada; other options override its parts.
@@ -36,86 +42,160 @@ type Setting = (String, Option<String>);
 
 /// A command, and the options that it has been given. These take precedence over those of a file.
 struct Given<'c> {
-    program: &'c Command,
     command: &'c Command,
     options: Vec<&'c Arg>,
 }
 
 impl<'c> Given<'c> {
     /// For the command to which the word at this position belongs. The options after `--` are those of `run`.
-    fn at(program: &'c Command, words: &[OsString], at: usize) -> Option<Given<'c>> {
+    fn at(words: &[OsString], at: usize) -> Option<Given<'c>> {
         let (name, part) = match words.iter().position(|word| word == "--") {
             Some(dashes) if dashes < at => ("run", dashes..words.len()),
             dashes => (words[1].to_str()?, 1..dashes.unwrap_or(words.len())),
         };
-        let command = program.find_subcommand(name)?;
+        let command = PROGRAM.find_subcommand(name)?;
         let own = part
             .filter(|at| !is_for_nodes(words, *at))
             .filter_map(|at| words[at].to_str());
         // `compare` has the targets of its trials before the `--`.
         let all = own.chain((words[1] == "compare").then_some("--target"));
         let options = all.flat_map(|word| options_in(command, word)).collect();
-        Some(Given {
-            program,
-            command,
-            options,
-        })
+        Some(Given { command, options })
     }
 
     fn has(&self, long: &str) -> bool {
         self.options.iter().any(|option| option.get_long() == Some(long))
     }
 
-    /// The settings that the command takes and that nothing overrides, as words of its command line.
-    fn words(&self, settings: impl IntoIterator<Item = Setting>) -> Vec<String> {
-        let word = |(name, value): Setting| {
-            let option = named(self.command, &name)?;
-            let is_void = self
-                .options
-                .iter()
-                .any(|given| overrides(self.command, given, option));
-            (!is_void).then(|| value.map_or_else(|| format!("--{name}"), |value| format!("--{name}={value}")))
-        };
-        settings.into_iter().filter_map(word).collect()
+    fn chooses_loop(&self) -> bool {
+        self.has("closed") || OPEN_LOOP.iter().any(|long| self.has(long))
+    }
+
+    /// The given option that leaves no room for this one from a file.
+    fn overriding(&self, long: &str) -> Option<&str> {
+        let option = named(self.command, long)?;
+        let mut all = self.options.iter();
+        all.find(|given| precedence::overrides(self.command, given, option))?
+            .get_long()
+    }
+
+    /// Whether the command has this option, and nothing overrides it.
+    fn takes(&self, long: &str) -> bool {
+        named(self.command, long).is_some() && self.overriding(long).is_none()
     }
 }
 
-fn program() -> Command {
+/// A setting as a word of a command line.
+fn word(name: &str, value: Option<&str>) -> String {
+    value.map_or_else(|| format!("--{name}"), |value| format!("--{name}={value}"))
+}
+
+static PROGRAM: LazyLock<Command> = LazyLock::new(|| {
     let mut program = Cli::command();
     program.build();
     program
-}
+});
 
 /// The command line with options in place of their files. Returns an error message.
-pub(in crate::cli) fn expand(mut words: Vec<OsString>) -> Result<Vec<OsString>, String> {
-    let program = LazyCell::new(program);
-    // A command that takes no files is left to the parser, which refuses the flag.
-    let given = |words: &[OsString], at| {
-        Given::at(&program, words, at).filter(|given| named(given.command, "config").is_some())
-    };
-    // From the last file, which takes precedence. It may name a file of YCSB.
-    while let Some((place, path)) = last_file(&words, "--config")
-        && let Some(given) = given(&words, place.start)
-    {
-        let options = given.words(config::read(&path, &given)?);
-        words.splice(place, options.into_iter().map(OsString::from));
+pub(in crate::cli) fn expand(words: Vec<OsString>) -> Result<Vec<OsString>, String> {
+    let line = CommandLine::expanded(words)?;
+    for warning in line.warnings {
+        edges::say!("warning: {warning}");
     }
-    // These are read together, because a default applies only to a property that none of them has.
-    let (mut paths, mut first) = (Vec::new(), 0);
-    while let Some((place, path)) = last_file(&words, "--ycsb")
-        && given(&words, place.start).is_some()
-    {
-        paths.insert(0, path);
-        first = place.start;
-        words.drain(place);
+    Ok(line.words)
+}
+
+struct CommandLine {
+    words: Vec<OsString>,
+    /// What has become of the settings that do not apply as they are written.
+    warnings: Vec<String>,
+}
+
+impl CommandLine {
+    fn expanded(words: Vec<OsString>) -> Result<CommandLine, String> {
+        let mut line = CommandLine {
+            words,
+            warnings: Vec::new(),
+        };
+        // A command that takes no files is left to the parser, which refuses the flag.
+        let given = |words: &[OsString], at| {
+            Given::at(words, at).filter(|given| named(given.command, "config").is_some())
+        };
+        let (mut workloads, mut first) = (ycsb::Files::default(), 0);
+        // From the last file, which takes precedence. It may name a file of YCSB.
+        while let Some((place, path)) = last_file(&line.words, "--config")
+            && let Some(given) = given(&line.words, place.start)
+        {
+            first = place.start;
+            line.words.drain(place);
+            let settings = config::read(&path, &given)?;
+            let dropped = line.insert(first, &given, &path.display().to_string(), settings)?;
+            let replaced = dropped.into_iter().filter(|(name, _)| name == "ycsb");
+            workloads
+                .replaced
+                .splice(..0, replaced.filter_map(|(_, path)| path.map(PathBuf::from)));
+        }
+        // These are read together, because a default applies only to a property that none of them has.
+        while let Some((place, path)) = last_file(&line.words, "--ycsb")
+            && given(&line.words, place.start).is_some()
+        {
+            workloads.chosen.insert(0, path);
+            first = place.start;
+            line.words.drain(place);
+        }
+        if !(workloads.chosen.is_empty() && workloads.replaced.is_empty())
+            && let Some(given) = given(&line.words, first)
+        {
+            line.insert(first, &given, &workloads.names(), workloads.read(&given)?)?;
+        }
+        Ok(line)
     }
-    if !paths.is_empty()
-        && let Some(given) = given(&words, first)
-    {
-        let options = given.words(ycsb::read(&paths, &given)?);
-        words.splice(first..first, options.into_iter().map(OsString::from));
+
+    /// Inserts the settings of a file that apply, and returns the others.
+    fn insert(
+        &mut self,
+        at: usize,
+        given: &Given<'_>,
+        file: &str,
+        settings: Vec<Setting>,
+    ) -> Result<Vec<Setting>, String> {
+        let merged = precedence::merge(given, file, settings)?;
+        if self.words[1] == "coordinate" && merged.kept.iter().any(|(name, _)| name == "operations") {
+            return Err(format!(
+                "{file} limits the number of operations, but agents end together at a fixed time; \
+                 remove `operations` or `operationcount` there, and use --duration"
+            ));
+        }
+        let kept = merged
+            .kept
+            .iter()
+            .map(|(name, value)| word(name, value.as_deref()));
+        self.words.splice(at..at, kept.map(OsString::from));
+        if merged.renames_clients {
+            self.rename_clients(given.command);
+        }
+        self.warnings.extend(merged.warnings);
+        Ok(merged.dropped)
     }
-    Ok(words)
+
+    /// Replaces `--clients` with `--max-in-flight`, however it is spelt. No word changes its position.
+    fn rename_clients(&mut self, command: &Command) {
+        for at in 2..self.words.len() {
+            let text = self.words[at].to_string_lossy().into_owned();
+            let last = options_in(command, &text).pop().and_then(Arg::get_long);
+            if last != Some("clients") || is_for_nodes(&self.words, at) {
+                continue;
+            }
+            let (switches, value) = if text.starts_with("--") {
+                ("-", text.find('=').map_or("", |sign| &text[sign..]))
+            } else {
+                text.split_once('c').unwrap_or_default()
+            };
+            let value = (!value.is_empty()).then(|| value.strip_prefix('=').unwrap_or(value));
+            self.words[at] = word("max-in-flight", value).into();
+            self.words.extend((switches != "-").then(|| switches.into()));
+        }
+    }
 }
 
 /// Options of `run` that choose neither an open nor a closed loop, after the `defaults` that they do not override. Others stay as they are.
@@ -123,22 +203,21 @@ pub(in crate::cli) fn with_default_load(
     options: &[String],
     defaults: &[(&str, Option<&str>)],
 ) -> Vec<String> {
-    let program = program();
     let line = ["loadgen", "run"]
         .into_iter()
         .chain(options.iter().map(String::as_str));
-    let given = Given::at(&program, &Vec::from_iter(line.map(OsString::from)), 1);
-    let given = given.filter(|given| {
-        !["rate", "stages", "arrival", "closed"]
-            .iter()
-            .any(|long| given.has(long))
-    });
-    let defaults = defaults
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), value.map(str::to_owned)));
-    let mut words = given.map(|given| given.words(defaults)).unwrap_or_default();
-    words.extend_from_slice(options);
-    words
+    let given = Given::at(&Vec::from_iter(line.map(OsString::from)), 1);
+    let given = given.filter(|given| !given.chooses_loop());
+    let applies = |name: &str| {
+        given
+            .as_ref()
+            .is_some_and(|given| given.takes(name) && !(name == "duration" && given.has("operations")))
+    };
+    let defaults = defaults.iter().filter(|(name, _)| applies(name));
+    defaults
+        .map(|(name, value)| word(name, *value))
+        .chain(options.iter().cloned())
+        .collect()
 }
 
 /// The words of the last use of a flag, and its value.
@@ -190,123 +269,4 @@ fn options_in<'c>(command: &'c Command, word: &str) -> Vec<&'c Arg> {
         options.truncate(last + 1);
     }
     options
-}
-
-/// Whether an option that is given makes one from a file void: it is the same, or excludes it.
-fn overrides(command: &Command, given: &Arg, from_file: &Arg) -> bool {
-    if given == from_file {
-        return !config::is_repeatable(given) || given.get_id() == "ycsb";
-    }
-    let excludes = |one, other| command.get_arg_conflicts_with(one).contains(&other);
-    let pair = [given, from_file].map(|option| option.get_id().as_str());
-    let are_alternatives = matches!(
-        pair,
-        ["target", "endpoints"]
-            | ["endpoints", "target"]
-            | ["duration", "operations"]
-            | ["operations", "duration"]
-            | ["preset" | "ycsb", "preset" | "ycsb" | "mix"]
-            | ["stages", "clients" | "operations" | "duration"]
-    );
-    excludes(given, from_file) || excludes(from_file, given) || are_alternatives
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use super::*;
-
-    /// The options of a command line in which `A` and `B` are files with these texts.
-    fn expanded(line: &str, texts: [&str; 2]) -> Result<String, String> {
-        let folder = tempfile::tempdir().unwrap();
-        for (name, text) in ["A", "B"].into_iter().zip(texts) {
-            std::fs::write(folder.path().join(name), text).unwrap();
-        }
-        let words = ["loadgen"]
-            .into_iter()
-            .chain(line.split(' '))
-            .map(|word| match word {
-                "A" | "B" => folder.path().join(word).into(),
-                word => word.into(),
-            });
-        Ok(expand(words.collect())?[1..]
-            .join(" ".as_ref())
-            .into_string()
-            .unwrap())
-    }
-
-    #[test]
-    fn a_file_of_options_is_read_as_people_write_it() {
-        for (line, text, expected) in [
-            (
-                "run --config A",
-                "x-a: &a 200\nrate: *a\nthresholds:\n  # - a\n",
-                "run --rate=200",
-            ),
-            (
-                "run --config A",
-                "stages: [1s@5, 2s@9]\nmix: { get: '9' }",
-                "run --mix=get=9 --stages=1s@5,2s@9",
-            ),
-            ("run --config A -qd2s", "duration: 1m", "run -qd2s"),
-            (
-                "run --config A --preset ycsb-c",
-                "mix: put=1\npreload: false",
-                "run --no-preload --preset ycsb-c",
-            ),
-            ("run --config A", "preload: false", "run"),
-            (
-                "load --config A",
-                "duration: 1m\nkey-space: 5",
-                "load --key-space=5",
-            ),
-            (
-                "compare -- --config A",
-                "target: raft://\nrate: 5",
-                "compare -- --rate=5",
-            ),
-        ] {
-            assert_eq!(expanded(line, [text, ""]).as_deref(), Ok(expected), "{text}");
-        }
-        let error = expanded("run --config A", ["thresholds:\n  - response: p99<2ms", ""]).unwrap_err();
-        assert!(error.contains("a list of texts, each in quotes"), "{error}");
-    }
-
-    #[test]
-    fn a_later_file_of_ycsb_overrides_only_its_own_properties() {
-        let workload =
-            "workload=core\nrecordcount=9\nreadproportion=0.5\nupdateproportion=0.5\nreadallfields=True";
-        for (second, flags, expected) in [
-            ("recordcount=500", "", "--key-space=500 "),
-            ("scanlengthdistribution=zipfian", "", "--key-space=9 "),
-            ("fieldlengthdistribution=uniform", "", "--value-size=64..1000 "),
-            ("fieldcount=1\nfieldlength=8", "", "--value-size=64 "),
-            (
-                "fieldlengthdistribution=zipfian",
-                " --value-size 99",
-                "--value-size 99",
-            ),
-            ("target=500\nthreadcount=8", " --closed", "--clients=8 "),
-            ("operationcount=0", "", "--until-stopped"),
-        ] {
-            let line = expanded(&format!("run --ycsb A --ycsb B{flags}"), [workload, second]).unwrap();
-            assert!(
-                line.contains("--mix=get=500000,put=500000 ") && line.contains(expected),
-                "{line}"
-            );
-        }
-        let error = expanded("run --ycsb A --preset ycsb-c", [workload, ""]).unwrap_err();
-        assert!(error.ends_with("leave one out"), "{error}");
-    }
-
-    #[test]
-    fn only_options_without_a_loop_get_the_default_load() {
-        let completed = |line: &str| {
-            let options = Vec::from_iter(line.split(' ').map(str::to_owned));
-            with_default_load(&options, &[("closed", None), ("duration", Some("10s"))]).join(" ")
-        };
-        assert_eq!(completed("-d 1s"), "--closed -d 1s");
-        assert_eq!(completed("-r 5"), "-r 5");
-    }
 }

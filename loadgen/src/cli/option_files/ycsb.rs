@@ -1,7 +1,7 @@
 //! The file of `--ycsb`: the properties of YCSB's core workload, with its defaults. A record becomes one value with the bytes of all fields.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use reports::text_file;
 
@@ -31,47 +31,71 @@ const CONDITIONAL: [&str; 7] = [
 /// A value of this size has room for its header, unless its key is unusually long.
 const VALUE_BYTES_MIN: u64 = 64;
 
-/// Later files take precedence. Returns an error message.
-pub(super) fn read(paths: &[PathBuf], given: &Given<'_>) -> Result<Vec<Setting>, String> {
-    if given.has("preset") {
-        return Err("--ycsb and --preset both name the workload; leave one out".to_owned());
+/// The properties that limit the load.
+const LIMITS: [&str; 4] = ["target", "threadcount", "operationcount", "maxexecutiontime"];
+
+/// The workload files of a command. Later ones take precedence.
+#[derive(Default)]
+pub(super) struct Files {
+    /// An option file names these, and another workload has replaced them. Only their limits still hold.
+    pub(super) replaced: Vec<PathBuf>,
+    pub(super) chosen: Vec<PathBuf>,
+}
+
+impl Files {
+    pub(super) fn names(&self) -> String {
+        let paths = self.replaced.iter().chain(&self.chosen);
+        Vec::from_iter(paths.map(|path| path.display().to_string())).join(" with ")
     }
-    let mut properties = Properties::default();
-    for path in paths {
-        let text =
-            text_file::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-        properties.add(&path.display().to_string(), &text);
+
+    /// Returns an error message.
+    pub(super) fn read(&self, given: &Given<'_>) -> Result<Vec<Setting>, String> {
+        let (mut properties, files) = (Properties::default(), self.names());
+        self.replaced.iter().try_for_each(|path| properties.add(path))?;
+        properties
+            .unread
+            .retain(|name, _| LIMITS.contains(&name.as_str()));
+        if self.chosen.is_empty() {
+            properties.has_only_limits = true;
+            return properties.load(given);
+        }
+        if given.has("preset") {
+            return Err("--ycsb and --preset both name the workload; leave one out".to_owned());
+        }
+        self.chosen.iter().try_for_each(|path| properties.add(path))?;
+        let settings = [properties.load(given)?, properties.workload(given, &files)?].concat();
+        if !properties.is_workload {
+            return Err(format!(
+                "{files} has no property of a YCSB workload, such as recordcount=1000"
+            ));
+        }
+        let unread = properties.unread.keys().map(String::as_str);
+        let unused = Vec::from_iter(unread.filter(|name| !CONDITIONAL.contains(name)));
+        if !unused.is_empty() {
+            edges::say!(
+                "warning: these properties of {files} have no effect: {}",
+                unused.join(", ")
+            );
+        }
+        Ok(settings)
     }
-    let (settings, files) = (properties.settings(given)?, properties.files.join(" with "));
-    if !properties.is_workload {
-        return Err(format!(
-            "{files} has no property of a YCSB workload, such as recordcount=1000"
-        ));
-    }
-    let unread = properties.unread.keys().map(String::as_str);
-    let unused = Vec::from_iter(unread.filter(|name| !CONDITIONAL.contains(name)));
-    if !unused.is_empty() {
-        edges::say!(
-            "warning: these properties of {files} have no effect: {}",
-            unused.join(", ")
-        );
-    }
-    Ok(settings)
 }
 
 #[derive(Default)]
 struct Properties {
-    files: Vec<String>,
     /// The file and line of each property, and its value.
     unread: BTreeMap<String, (String, String)>,
     /// Whether any property was known.
     is_workload: bool,
+    /// Whether a preset is the workload, so that the defaults of YCSB do not apply.
+    has_only_limits: bool,
 }
 
 impl Properties {
     /// In the format of Java: a name ends at `=`, `:` or a blank, and a backslash continues a line.
-    fn add(&mut self, file: &str, text: &str) {
-        self.files.push(file.to_owned());
+    fn add(&mut self, path: &Path) -> Result<(), String> {
+        let file = path.display();
+        let text = text_file::read(path).map_err(|error| format!("cannot read {file}: {error}"))?;
         let mut lines = (1..).zip(text.lines().map(str::trim));
         while let Some((number, line)) = lines.next() {
             if line.is_empty() || line.starts_with(['#', '!']) {
@@ -88,6 +112,7 @@ impl Properties {
             self.unread
                 .insert(name.to_owned(), (format!("{file}:{number}"), value.to_owned()));
         }
+        Ok(())
     }
 
     fn take<T>(
@@ -109,6 +134,11 @@ impl Properties {
         self.take(name, "a whole number", |text| text.parse().ok())
     }
 
+    /// A count of 0 is the same as none.
+    fn positive(&mut self, name: &str) -> Result<Option<u64>, String> {
+        Ok(self.count(name)?.filter(|count| *count > 0))
+    }
+
     fn number(&mut self, name: &str, default: f64) -> Result<f64, String> {
         let parse = |text: &str| text.parse().ok().filter(|number| (0.0..=1000.0).contains(number));
         Ok(self
@@ -122,7 +152,36 @@ impl Properties {
         Ok(self.take(name, &words.join(" or "), parse)?.unwrap_or(words[0]))
     }
 
-    fn settings(&mut self, given: &Given<'_>) -> Result<Vec<Setting>, String> {
+    /// The pace and the length of the run. What the files only imply is left out where it does not fit, so that it causes no warning.
+    fn load(&mut self, given: &Given<'_>) -> Result<Vec<Setting>, String> {
+        let (rate, seconds) = (self.positive("target")?, self.positive("maxexecutiontime")?);
+        let operations = self.count("operationcount")?;
+        let is_closed = given.has("closed") || (rate.is_none() && given.takes("closed"));
+        let clients = self
+            .positive("threadcount")?
+            .or((is_closed && !self.has_only_limits).then_some(1));
+        let switches = [
+            ("closed", is_closed),
+            ("until-stopped", operations == Some(0) && seconds.is_none()),
+        ];
+        let switches = switches
+            .into_iter()
+            .filter(|(name, is_on)| *is_on && !self.has_only_limits && given.takes(name));
+        let mut settings = Vec::from_iter(switches.map(|(name, _)| (name.to_owned(), None)));
+        for (name, number, unit) in [
+            ("operations", operations.filter(|count| *count > 0), ""),
+            ("duration", seconds, "s"),
+            // This property is one of go-ycsb.
+            ("warmup", self.positive("warmuptime")?, "s"),
+            ("rate", rate, ""),
+            ("clients", clients, ""),
+        ] {
+            settings.extend(number.map(|number| (name.to_owned(), Some(format!("{number}{unit}")))));
+        }
+        Ok(settings)
+    }
+
+    fn workload(&mut self, given: &Given<'_>, files: &str) -> Result<Vec<Setting>, String> {
         self.take("workload", "site.ycsb.workloads.CoreWorkload", |class| {
             // The short name is that of go-ycsb.
             (class.ends_with("CoreWorkload") || class == "core").then_some(())
@@ -141,33 +200,19 @@ impl Properties {
         }
         if weights.is_empty() {
             return Err(format!(
-                "{}: all proportions are 0; raise one, such as readproportion",
-                self.files.join(" with ")
+                "{files}: all proportions are 0; raise one, such as readproportion"
             ));
         }
-        let operations = self.count("operationcount")?;
-        let mut positive = |name| self.count(name).map(|count| count.filter(|count| *count > 0));
-        let rate = positive("target")?.filter(|_| !given.has("closed") && !given.has("clients"));
-        let (clients, seconds) = (
-            positive("threadcount")?.unwrap_or(1),
-            positive("maxexecutiontime")?,
-        );
         let values = [
-            ("key-space", positive("recordcount")?.map(|keys| keys.to_string())),
+            ("mix", Some(weights.join(","))),
             (
-                "operations",
-                operations
-                    .filter(|count| *count > 0)
-                    .map(|count| count.to_string()),
+                "key-space",
+                self.positive("recordcount")?.map(|keys| keys.to_string()),
             ),
-            ("duration", seconds.map(|seconds| format!("{seconds}s"))),
             (
                 "scan-length-max",
-                Some(positive("maxscanlength")?.unwrap_or(1000).to_string()),
+                Some(self.positive("maxscanlength")?.unwrap_or(1000).to_string()),
             ),
-            ("rate", rate.map(|rate| rate.to_string())),
-            ("clients", rate.is_none().then(|| clients.to_string())),
-            ("mix", Some(weights.join(","))),
             ("keys", Some(self.key_choice()?)),
             (
                 "value-size",
@@ -179,12 +224,8 @@ impl Properties {
         let values = values
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), Some(value?))));
-        let switches = ["preload"].into_iter().chain(rate.is_none().then_some("closed"));
-        let switches =
-            switches.chain((operations == Some(0) && seconds.is_none()).then_some("until-stopped"));
-        Ok(values
-            .chain(switches.map(|name| (name.to_owned(), None)))
-            .collect())
+        let preload = given.takes("preload").then(|| ("preload".to_owned(), None));
+        Ok(values.chain(preload).collect())
     }
 
     fn key_choice(&mut self) -> Result<String, String> {
