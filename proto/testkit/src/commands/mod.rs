@@ -59,7 +59,7 @@ impl Commands<'_> {
             trials: Cell::new(0),
             wrong: RefCell::default(),
         };
-        let checked = fs::write(self.folder.join("plain"), "");
+        let checked = fs::write(self.folder.join("plain"), "").and_then(|()| check.version());
         let checked = checked.and_then(|()| nodes.iter().try_for_each(|node| check.command(node)));
         checked.expect("the test can use its directory");
         let named = nodes
@@ -85,6 +85,30 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
+    /// `--version` prints the name, the version and a commit of this checkout, or `unknown` if there is no checkout.
+    fn version(&self) -> io::Result<()> {
+        let words = ["--version".to_owned()];
+        let ended = self.run(&words)?;
+        let name = Path::new(self.commands.program).file_name().unwrap_or_default();
+        let start = format!("{} {} (commit ", name.display(), env!("CARGO_PKG_VERSION"));
+        let printed = String::from_utf8_lossy(&ended.stdout);
+        let commit = printed
+            .strip_prefix(&start)
+            .and_then(|rest| rest.strip_suffix(")\n"));
+        let exists = |commit: &str| {
+            let mut git = Command::new("git");
+            git.args(["-C", env!("CARGO_MANIFEST_DIR"), "cat-file", "commit", commit]);
+            git.output().is_ok_and(|output| output.status.success())
+        };
+        let is_right = commit.is_some_and(|commit| match commit {
+            "unknown" => !exists("HEAD"),
+            _ => exists(commit.trim_end_matches("-modified")),
+        });
+        let expected = format!("`{start}HASH)` instead of {printed:?}");
+        self.expect(is_right && ended.code == Some(0), &words, &expected, &ended);
+        Ok(())
+    }
+
     fn command(&self, node: &Node) -> io::Result<()> {
         let quick = self.example(node, self.commands.examples);
         let slow = self.example(node, self.commands.slow_examples);
