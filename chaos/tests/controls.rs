@@ -60,7 +60,11 @@ fn results_are_kept_and_held_to_the_table_as_it_is_now() {
     check("", 4, "there is no program `no-such-store`", 2);
     write_table(&scratch, "true", entry);
     check("", 0, "1 matched", 3);
-    fs::write(scratch.out().join("mine/stopped-in-order/cell.json"), "{").unwrap();
+    let cell = scratch.out().join("mine/stopped-in-order/cell.json");
+    assert!(fs::read_to_string(&cell).unwrap().contains(r#""format": 1,"#));
+    fs::write(&cell, r#"{ "format": 2 }"#).unwrap();
+    check("", 5, "cell.json has format 2", 3);
+    fs::write(&cell, "{").unwrap();
     check("", 5, "cannot use run/mine/stopped-in-order", 3);
 }
 

@@ -12,6 +12,15 @@ use super::{Expectation, Signature};
 
 const RESULTS_FILE: &str = "cell.json";
 const LOCK_FILE: &str = "lock";
+const FORMAT: u32 = 1;
+
+/// The content of the file, with the version of its format. Release d67d1d04 wrote format 1 without the number.
+#[derive(Serialize, Deserialize)]
+struct Versioned<T> {
+    format: Option<u32>,
+    #[serde(flatten)]
+    content: T,
+}
 
 /// All runs of a cell that have ended, the oldest first.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -48,7 +57,20 @@ impl Results {
     pub(crate) fn read(cell: &Path) -> io::Result<Results> {
         match edges::input::read_document(&cell.join(RESULTS_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Results::default()),
-            read => Ok(serde_json::from_slice(&read?)?),
+            read => Results::parse(&read?),
+        }
+    }
+
+    fn parse(document: &[u8]) -> io::Result<Results> {
+        // Another format may have other fields, so the number is read first.
+        match serde_json::from_slice::<Versioned<()>>(document)?.format {
+            None | Some(FORMAT) => Ok(serde_json::from_slice(document)?),
+            Some(other) => Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!(
+                    "{RESULTS_FILE} has format {other}, and this version of `chaos` reads format {FORMAT}"
+                ),
+            )),
         }
     }
 
@@ -102,7 +124,10 @@ impl CellFolder {
     pub(crate) fn write(&self, results: &Results) -> io::Result<()> {
         OutputFile::write(
             &self.path.join(RESULTS_FILE),
-            &serde_json::to_vec_pretty(results)?,
+            &serde_json::to_vec_pretty(&Versioned {
+                format: Some(FORMAT),
+                content: results,
+            })?,
         )
     }
 }
