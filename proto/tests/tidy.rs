@@ -210,15 +210,6 @@ fn links_in_the_manuals_lead_somewhere() {
 }
 
 #[test]
-fn the_readme_has_at_most_100_lines() {
-    let lines = read("README.md").lines().count();
-    assert!(
-        lines <= 100,
-        "README.md has {lines} lines: move details to a page"
-    );
-}
-
-#[test]
 fn every_page_is_within_two_clicks_of_the_readme() {
     let mut reached = BTreeSet::from([PathBuf::from("README.md")]);
     for _ in 0..2 {

@@ -1,7 +1,7 @@
 //! Programs that were written against a release keep compiling and keep their gRPC interface.
 //!
 //! Each folder `release_COMMIT` is written by `.ci/public-api release COMMIT`. Its Rust files use every public item of that
-//! release, unless a later one promises the same. Nothing calls them: the test is that they compile. If they do not, put the item
+//! release, unless another one promises the same. Nothing calls them: the test is that they compile. If they do not, put the item
 //! back. A struct with a literal cannot get a field, an exhaustive enum cannot get a variant, and a trait cannot get a required
 //! method: `.github/CONTRIBUTING.md` says what to do instead.
 //!
@@ -11,6 +11,7 @@
 
 mod release_002c904;
 mod release_6301846;
+mod release_d67d1d0;
 mod release_f5b1e0a;
 mod wire;
 

@@ -1,0 +1,158 @@
+//! What release d67d1d04 has stored still opens, and its seeds draw the same runs. The fixtures are never rewritten.
+//!
+//! They were made by its code with the version number 0.3.0, by the commands that `manifest.json` and `hunt.json` record, and by
+//! `chaos controls --table table.yaml --target mine --scenario stopped-in-order --out results`. Only the files with these formats are kept.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use harness::scenario::Scenario;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use tempfile::TempDir;
+
+use crate::runs::{chaos, printed};
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/d67d1d04");
+
+fn copy_of(name: &str) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    let mut copy = Command::new("cp");
+    copy.args(["-R", &format!("{FIXTURES}/{name}/.")])
+        .arg(folder.path());
+    assert!(copy.status().unwrap().success());
+    folder
+}
+
+fn command(folder: &TempDir, line: &str) -> Command {
+    let mut command = chaos(&Vec::from_iter(line.split(' ')));
+    command.current_dir(folder);
+    command
+}
+
+fn json(file: &Path) -> Value {
+    serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
+}
+
+/// The digests are those of whole scenarios: size, settings, load, locks, transactions, checks, background and episodes.
+#[test]
+fn the_seeds_of_generator_2_keep_drawing_the_same_runs_for_every_store() {
+    let pinned = fs::read_to_string(format!("{FIXTURES}/seeds.txt")).unwrap();
+    let pinned = Vec::from_iter(pinned.lines().filter(|line| !line.starts_with('#')));
+    let (mut lines, mut sizes, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    for line in &pinned {
+        let [store, seeds, duration, _] = Vec::from_iter(line.split(' '))[..] else {
+            panic!("`{line}` needs four columns")
+        };
+        let target = store.replace("./", &format!("{FIXTURES}/"));
+        let text = format!(
+            "name: a\nduration: {duration}\ncluster: {{ target: '{target}' }}\nfaults: {{ episodes: 2 }}"
+        );
+        let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let mut hash = Sha256::new();
+        for seed in 1..=seeds.parse().unwrap() {
+            let mut drawn: Value = serde_yaml::from_str(&scenario.drawn(seed).to_yaml()).unwrap();
+            // The path of a store file depends on the checkout.
+            drawn["cluster"]["target"] = store.into();
+            drawn.sort_all_objects();
+            hash.update(drawn.to_string());
+            sizes.insert(drawn["cluster"]["nodes"].as_u64());
+            names.extend(
+                drawn["episodes"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .map(|episode| episode["name"].to_string()),
+            );
+        }
+        let hash = String::from_iter(hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")));
+        lines.push(format!("{store} {seeds} {duration} {hash}"));
+    }
+    assert_eq!(
+        lines, pinned,
+        "a change of chaos/generator, or of `episodes` in a store file, needs a later version of the generator"
+    );
+    assert!(sizes.len() == 6 && names.len() > 20, "{sizes:?} {names:?}");
+}
+
+/// Each of these checks passes in `chaos check`, and its detail has this count of what it has read.
+fn assert_checks(folder: &TempDir, code: i32, expected: &[(&str, &str)]) {
+    let said = printed(&command(folder, "check .").output().unwrap(), code);
+    for (check, count) in expected {
+        let passes = |line: &&str| line.split_whitespace().take(2).eq(["pass", check]);
+        assert!(
+            said.lines().find(passes).is_some_and(|line| line.contains(count)),
+            "{check}: {said}"
+        );
+    }
+}
+
+#[test]
+fn runs_with_transactions_locks_and_answers_are_judged_again() {
+    let etcd = copy_of("etcd");
+    // No program reads `locks.jsonl`: its checks come from the recorded verdict.
+    assert_checks(
+        &etcd,
+        0,
+        &["mutual_exclusion", "fencing_tokens", "lock_expiry"].map(|check| (check, "")),
+    );
+    // A run without a verdict is inconclusive, and the results of its checks can only come from its histories.
+    fs::remove_file(etcd.path().join("verdict.json")).unwrap();
+    assert_checks(
+        &etcd,
+        4,
+        &[
+            ("isolation", " 35 "),
+            ("lost_appends", " 23 "),
+            ("watches", " 116 "),
+            ("scans", " 77 "),
+        ],
+    );
+    assert_checks(
+        &copy_of("raft"),
+        4,
+        &[("exactly_once", " 12 "), ("operator_answers", " 7 ")],
+    );
+}
+
+/// The store cannot be found, so the next runs end the hunt with errors.
+#[test]
+fn a_stopped_hunt_is_resumed_with_its_find() {
+    let folder = copy_of("hunt");
+    let record = || json(&folder.path().join("hunt.json"));
+    let before = record();
+    let mut hunt = command(
+        &folder,
+        "hunt --target etcd --seed 1 --for 10m --jobs 1 --out . --resume",
+    );
+    let said = printed(&hunt.env("PATH", "/nowhere").output().unwrap(), 1);
+    assert!(said.contains("apt-get install etcd-server"), "{said}");
+    let after = record();
+    assert_eq!([&after["resumed"], &after["runs"][1]["seed"]], [1, 2]);
+    for field in [
+        "/seed",
+        "/generator",
+        "/runs/0/seed",
+        "/runs/0/outcome",
+        "/finds/0/check",
+        "/episodes",
+        "/acknowledged",
+    ] {
+        assert_eq!(
+            after.pointer(field).unwrap(),
+            before.pointer(field).unwrap(),
+            "{field}"
+        );
+    }
+}
+
+#[test]
+fn a_table_of_controls_is_held_to_results_that_have_no_format_number() {
+    let folder = copy_of("controls");
+    let line =
+        "controls --table table.yaml --target mine --scenario stopped-in-order --out results --budget 0s";
+    let said = printed(&command(&folder, line).output().unwrap(), 0);
+    assert!(said.contains("1 matched"), "{said}");
+}
