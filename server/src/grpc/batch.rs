@@ -1,18 +1,22 @@
 //! Batch streams: many operations on one stream. The operations of one message go to the node as one request, and all
 //! results that are ready leave in one message.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use prost::Message as _;
 use proto::metadata;
-use proto::raft::{BatchRequest, BatchResponse, Operation, OperationResult, ResponseHeader, operation};
+use proto::raft::{BatchRequest, BatchResponse, Operation, OperationResult, operation};
 use proto::storage::{Command, CompareAndSwap, Delete, Put, command::Kind};
 use tokio::sync::mpsc;
+use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::codegen::BoxStream;
+use tonic::{Code, Status};
 
-use super::key_value::{found_key, stamp_reused, stamp_to_storage};
+use super::framing::{self, Incoming};
+use super::key_value::{KeyValueHandler, found_key, stamp_reused, stamp_to_storage};
+use super::memory::{Backlog, Contents, Hold, Memory, Outgoing, SMALL_BYTES_MAX, Share, exhausted};
 use super::refusal::{
     check_key, check_session, check_value, failure_status, not_executed, operation_error, with_metadata,
 };
@@ -23,88 +27,111 @@ use crate::node::{
 };
 use crate::raft::Term;
 
-/// Most operations in flight on one stream. Above it, the stream is not read.
+/// Most operations on one stream whose results are not encoded yet. Above it, the stream is not read.
 const IN_FLIGHT_MAX: usize = 4096;
 /// Most operations in one message. The transport refuses more, before they are decoded.
 pub(crate) const OPERATIONS_MAX: usize = 1024;
 /// Target size of a response message, which may exceed it by one result: by default, clients refuse messages beyond 4
 /// MiB.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// Response messages queued for a slow client.
-const RESPONSES_MAX: usize = 16;
+/// Operations with small results that a stream may have even if other clients have used up the node's budget for results.
+const OWN_OPERATIONS_MAX: usize = 16;
 
 type Outcome = (u64, Result<Answer<ResultValue>, Failure>);
 
 /// Serves one stream until the client has closed its side and has all results, or has disconnected.
 pub(super) fn serve(
-    node: Handle,
-    node_id: Arc<str>,
-    counters: Arc<Counters>,
-    requests: Streaming<BatchRequest>,
-) -> ReceiverStream<Result<BatchResponse, Status>> {
-    let (responses, answers) = mpsc::channel(RESPONSES_MAX);
+    handler: &KeyValueHandler,
+    requests: BoxStream<Incoming>,
+    backlog: Arc<Backlog>,
+) -> BoxStream<Outgoing> {
+    let (responses, answers) = mpsc::channel(1);
     let (results, done) = mpsc::unbounded_channel();
     let stream = Stream {
-        node,
-        node_id,
+        node: handler.node.clone(),
+        node_id: Arc::clone(&handler.node_id),
+        counters: Arc::clone(&handler.counters),
+        memory: Arc::clone(&handler.memory),
+        backlog,
         results,
         in_flight: HashMap::new(),
-        counters,
+        ready: VecDeque::new(),
         term: None,
+        reported_term: None,
     };
     tokio::spawn(stream.run(requests, done, responses));
-    ReceiverStream::new(answers)
+    Box::pin(ReceiverStream::new(answers))
 }
 
 struct Stream {
     node: Handle,
     node_id: Arc<str>,
+    counters: Arc<Counters>,
+    memory: Arc<Memory>,
+    backlog: Arc<Backlog>,
     results: mpsc::UnboundedSender<Outcome>,
     /// Operations without a result, by ID.
-    in_flight: HashMap<u64, OperationKind>,
-    counters: Arc<Counters>,
-    /// The term last reported to the client.
+    in_flight: HashMap<u64, InFlight>,
+    /// Results that are not encoded yet.
+    ready: VecDeque<Ready>,
+    /// The term of the latest result, and the term last reported to the client.
     term: Option<Term>,
+    reported_term: Option<Term>,
+}
+
+/// An operation without a result. Those of one message have their parts of the budgets in common.
+struct InFlight {
+    kind: OperationKind,
+    request: Option<Arc<Share>>,
+    operations: Option<Arc<Hold>>,
+}
+
+/// A result that waits to be encoded.
+struct Ready {
+    result: OperationResult,
+    _operations: Option<Arc<Hold>>,
+    _value: Option<Hold>,
 }
 
 impl Stream {
     async fn run(
         mut self,
-        mut requests: Streaming<BatchRequest>,
+        mut requests: BoxStream<Incoming>,
         mut done: mpsc::UnboundedReceiver<Outcome>,
-        responses: mpsc::Sender<Result<BatchResponse, Status>>,
+        responses: mpsc::Sender<Result<Outgoing, Status>>,
     ) {
-        let (mut end, mut outcomes) = (None, Vec::new());
-        while end.is_none() || !self.in_flight.is_empty() {
-            let room = end.is_none() && self.in_flight.len() + OPERATIONS_MAX <= IN_FLIGHT_MAX;
-            let found = tokio::select! {
+        let (mut end, mut is_reading) = (None, false);
+        while end.is_none() || self.unanswered() > 0 {
+            // A message that may have begun is read to its end, because it has a share of the node's budget.
+            is_reading = end.is_none() && (is_reading || self.has_room());
+            let mut outcomes = Vec::new();
+            let may_respond = async {
+                let permit = responses.reserve().await;
+                if self
+                    .ready
+                    .front()
+                    .is_some_and(|next| next.result.encoded_len() > SMALL_BYTES_MAX)
+                {
+                    self.backlog.until_room().await;
+                }
+                permit
+            };
+            tokio::select! {
+                biased;
+                () = responses.closed() => return,
+                Ok(permit) = may_respond, if !self.ready.is_empty() => permit.send(Ok(self.next_response())),
                 count = done.recv_many(&mut outcomes, IN_FLIGHT_MAX), if !self.in_flight.is_empty() => {
                     debug_assert!(count > 0, "this stream holds a sender");
-                    self.collect(outcomes.drain(..))
+                    outcomes.into_iter().for_each(|outcome| self.complete(outcome));
                 }
-                request = requests.message(), if room => match request {
-                    Ok(Some(request)) => pack(self.submit(request.operations)),
-                    Ok(None) => {
-                        end = Some(Ok(()));
-                        continue;
-                    }
-                    // An invalid message, or a disconnected client.
-                    Err(status) => {
-                        end = Some(Err(with_metadata(status, metadata::OUTCOME, metadata::NOT_EXECUTED)));
-                        continue;
-                    }
-                },
-                () = responses.closed() => return,
                 // A client that keeps its side open must not delay the node's shutdown.
-                () = self.node.stopped(), if end.is_none() => {
-                    end = Some(Err(failure_status(Failure::Stopping)));
-                    continue;
-                }
-            };
-            for response in found {
-                if responses.send(Ok(response)).await.is_err() {
-                    return;
-                }
+                () = self.node.stopped(), if end.is_none() => end = Some(Err(failure_status(Failure::Stopping))),
+                request = requests.next(), if is_reading => match request.map(|message| self.submit(message?)) {
+                    Some(Ok(())) => is_reading = false,
+                    None => end = Some(Ok(())),
+                    // An invalid or refused message, or a disconnected client.
+                    Some(Err(status)) => end = Some(Err(with_metadata(status, metadata::OUTCOME, metadata::NOT_EXECUTED))),
+                },
             }
         }
         // Everything that was submitted has its result by now, so an operation without one was not executed.
@@ -114,30 +141,50 @@ impl Stream {
         }
     }
 
-    /// Submits the operations of one message to the node. Returns the results of those that were rejected at once.
-    fn submit(&mut self, operations: Vec<Operation>) -> Vec<OperationResult> {
-        let (mut begun, mut refused) = (Vec::with_capacity(operations.len()), Vec::new());
-        let mut numbers = Vec::with_capacity(operations.len());
+    fn unanswered(&self) -> usize {
+        self.in_flight.len() + self.ready.len()
+    }
+
+    /// Whether to read another message. A refusal would end the stream, so it waits for its own large messages while memory is scarce.
+    fn has_room(&self) -> bool {
+        let has_to_wait = self.memory.requests.is_scarce()
+            && self
+                .in_flight
+                .values()
+                .any(|operation| operation.request.is_some());
+        self.unanswered() + OPERATIONS_MAX <= IN_FLIGHT_MAX && !has_to_wait
+    }
+
+    /// Submits the operations of one message to the node. After an error, none was submitted.
+    fn submit(&mut self, message: Incoming) -> Result<(), Status> {
+        let (BatchRequest { operations }, share) = message.decode()?;
+        let (count, share) = (operations.len(), share.map(Arc::new));
+        let hold = self.backlog.hold_operations(count).map(Arc::new);
+        if hold.is_none() && self.unanswered() + count > OWN_OPERATIONS_MAX {
+            return Err(exhausted("too many results wait for the clients of this node"));
+        }
+        let (mut begun, mut ids) = (Vec::with_capacity(count), Vec::with_capacity(count));
         for operation in operations {
-            let (id, operation_kind) = (operation.id, OperationKind::of(&operation));
+            let id = operation.id;
+            let in_flight = InFlight {
+                kind: OperationKind::of(&operation),
+                request: share.clone(),
+                operations: hold.clone(),
+            };
             match self.request(operation) {
                 Ok(request) => {
-                    self.in_flight.insert(id, operation_kind);
-                    numbers.push(id);
+                    self.in_flight.insert(id, in_flight);
+                    ids.push(id);
                     begun.push(request);
                 }
-                Err(status) => refused.push(self.refused(id, operation_kind, &status)),
+                Err(status) => self.queue(id, in_flight, Err(status), None),
             }
         }
         if let Err(failure) = self.node.batch(begun) {
-            let status = failure_status(failure);
-            for id in numbers {
-                if let Some(operation_kind) = self.in_flight.remove(&id) {
-                    refused.push(self.refused(id, operation_kind, &status));
-                }
-            }
+            ids.into_iter()
+                .for_each(|id| self.complete((id, Err(failure.clone()))));
         }
-        refused
+        Ok(())
     }
 
     fn request(&self, operation: Operation) -> Result<ClientRequest, Status> {
@@ -195,71 +242,79 @@ impl Stream {
         })
     }
 
-    fn collect(&mut self, outcomes: impl Iterator<Item = Outcome>) -> Vec<BatchResponse> {
-        let mut term = None;
-        let results = outcomes.map(|(id, outcome)| {
-            let operation_kind = self
-                .in_flight
-                .remove(&id)
-                .expect("each operation in flight gets one result");
-            let found = outcome.map_err(failure_status).and_then(|answer| {
-                term = Some(answer.term);
-                result(id, operation_kind, answer.value)
-            });
-            self.counters.count_result(operation_kind.operation(), &found);
-            found.unwrap_or_else(|status| failed(id, &status))
-        });
-        let mut responses = pack(results.collect());
-        if term.is_some() && term != self.term {
-            self.term = term;
-            if let Some(first) = responses.first_mut() {
-                first.header = self.header();
+    /// Queues the result of an operation in flight, or a refusal if the node has no room for the value that it has read.
+    fn complete(&mut self, (id, outcome): Outcome) {
+        let operation = self
+            .in_flight
+            .remove(&id)
+            .expect("each operation in flight gets one result");
+        let mut hold = None;
+        let found = outcome.map_err(failure_status).and_then(|answer| {
+            self.term = Some(answer.term);
+            let contents = Contents::of_result(&answer.value);
+            let is_free = contents.is_empty() || contents.is_small() && self.ready.len() < OWN_OPERATIONS_MAX;
+            let leaves_at_once = self.ready.is_empty() && self.backlog.is_empty() && self.backlog.has_room();
+            if !is_free && !leaves_at_once {
+                hold = Some(
+                    self.backlog
+                        .hold(&contents)
+                        .ok_or_else(|| failure_status(Failure::Overloaded))?,
+                );
             }
-        }
-        responses
+            result(id, operation.kind, answer.value)
+        });
+        self.queue(id, operation, found, hold);
     }
 
-    /// Counts and builds the result of an operation that was not submitted.
-    fn refused(&self, id: u64, operation_kind: OperationKind, status: &Status) -> OperationResult {
-        self.counters.count_error(operation_kind.operation(), status);
-        failed(id, status)
+    fn queue(
+        &mut self,
+        id: u64,
+        operation: InFlight,
+        found: Result<OperationResult, Status>,
+        value: Option<Hold>,
+    ) {
+        self.counters.count_result(operation.kind.operation(), &found);
+        self.ready.push_back(Ready {
+            result: found.unwrap_or_else(|status| failed(id, &status)),
+            _operations: operation.operations,
+            _value: value,
+        });
     }
 
-    fn header(&self) -> Option<ResponseHeader> {
-        header(&self.node_id, self.term?)
+    /// Encodes as many results as fit into a message, and at least one.
+    fn next_response(&mut self) -> Outgoing {
+        let bytes_max = if self.backlog.has_room() {
+            MESSAGE_BYTES
+        } else {
+            SMALL_BYTES_MAX
+        };
+        let mut bytes = 0;
+        let fitting = self.ready.iter().take_while(|ready| {
+            bytes += ready.result.encoded_len();
+            bytes <= bytes_max
+        });
+        let count = fitting.count().max(1);
+        let new_term = self.term.filter(|_| self.term != self.reported_term);
+        self.reported_term = self.term;
+        let response = BatchResponse {
+            header: new_term.and_then(|term| header(&self.node_id, term)),
+            results: self.ready.drain(..count).map(|ready| ready.result).collect(),
+        };
+        // The tables of a stream shrink with its load, because only operations are counted.
+        let kept = 4 * self.unanswered().max(OWN_OPERATIONS_MAX);
+        self.ready.shrink_to(kept);
+        self.in_flight.shrink_to(kept);
+        self.backlog.track(framing::encode(&response))
     }
 }
 
 impl Drop for Stream {
     /// The remaining operations have an unknown outcome for the disconnected client.
     fn drop(&mut self) {
-        for operation_kind in self.in_flight.values() {
-            self.counters.count_disconnect(operation_kind.operation());
+        for operation in self.in_flight.values() {
+            self.counters.count_disconnect(operation.kind.operation());
         }
     }
-}
-
-/// Packs results into as few messages as possible.
-fn pack(results: Vec<OperationResult>) -> Vec<BatchResponse> {
-    let mut messages: Vec<BatchResponse> = Vec::new();
-    let mut room = 0;
-    for result in results {
-        let bytes = result.encoded_len();
-        match messages.last_mut().filter(|_| bytes <= room) {
-            Some(message) => {
-                room -= bytes;
-                message.results.push(result);
-            }
-            None => {
-                room = MESSAGE_BYTES.saturating_sub(bytes);
-                messages.push(BatchResponse {
-                    header: None,
-                    results: vec![result],
-                });
-            }
-        }
-    }
-    messages
 }
 
 fn failed(id: u64, status: &Status) -> OperationResult {

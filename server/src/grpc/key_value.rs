@@ -3,21 +3,23 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use proto::raft::key_value_service_server::KeyValueService;
+use prost::Message;
 use proto::raft::{
-    BatchRequest, BatchResponse, CloseSessionRequest, CloseSessionResponse, CompareAndSwapRequest,
-    CompareAndSwapResponse, DeleteRequest, DeleteResponse, GetClusterStatusRequest, GetClusterStatusResponse,
-    GetRequest, GetResponse, KeyValue, OpenSessionRequest, OpenSessionResponse, PutRequest, PutResponse,
-    ResponseHeader, ScanRequest, ScanResponse, Stamp, WatchRequest, WatchResponse,
+    CloseSessionRequest, CloseSessionResponse, CompareAndSwapRequest, DeleteRequest, GetClusterStatusRequest,
+    GetRequest, KeyValue, OpenSessionRequest, OpenSessionResponse, PutRequest, ResponseHeader, ScanRequest,
+    ScanResponse, Stamp,
 };
 use proto::storage::{self, command::Kind};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::time::Instant;
+use tokio_stream::StreamExt as _;
 use tonic::codegen::BoxStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Response, Status};
 
-use super::refusal::{check_length, failure_status};
+use super::framing::{self, Incoming};
+use super::memory::{Backlog, Memory, Outgoing, Share};
+use super::refusal::{check_length, failure_status, not_executed};
 use super::single::{UnaryRequest, write, written};
-use super::{KEY_BYTES_MAX, batch, deadline, watch};
+use super::{KEY_BYTES_MAX, REQUEST_BYTES_MAX, batch, watch};
 use crate::counters::{Counters, Operation};
 use crate::kv::{Applied, Reply, Scanned, Versioned};
 use crate::node::{Handle, NodeRequest, Query, Read, ResultValue};
@@ -28,9 +30,21 @@ const SCAN_KEYS_MAX: u32 = 1000;
 /// Most bytes of keys and values in one response of a scan.
 const SCAN_BYTES_MAX: usize = 1 << 20;
 
+/// The metadata and the encoded messages of a response.
+type Responses = Response<BoxStream<Outgoing>>;
+
+/// A call of the service, as the transport has received it.
+pub(crate) struct KeyValueCall {
+    /// The messages of the request, or why they cannot be read.
+    pub(crate) requests: Result<BoxStream<Incoming>, Status>,
+    pub(crate) deadline: Option<Instant>,
+    pub(crate) backlog: Arc<Backlog>,
+}
+
 /// `raft.KeyValueService`, served by one node.
 pub(crate) struct KeyValueHandler {
     pub(crate) node: Handle,
+    pub(crate) memory: Arc<Memory>,
     pub(super) node_id: Arc<str>,
     watchers: watch::Watchers,
     pub(super) counters: Arc<Counters>,
@@ -46,6 +60,7 @@ impl KeyValueHandler {
     ) -> KeyValueHandler {
         KeyValueHandler {
             node,
+            memory: Arc::default(),
             node_id: node_id.into(),
             watchers: watch::Watchers::default(),
             counters,
@@ -53,12 +68,73 @@ impl KeyValueHandler {
         }
     }
 
-    async fn single<C: UnaryRequest>(&self, request: Request<C>) -> Result<Response<C::Response>, Status> {
-        let deadline = deadline::of(&request);
-        let (request, call) = self.begin(request.into_inner())?;
-        let result = self.node.request(request, deadline).await;
-        self.finish::<C>(call, result).map(Response::new)
+    /// Serves a call of the method with this name.
+    pub(crate) async fn call(&self, name: &str, call: KeyValueCall) -> Result<Responses, Status> {
+        match name {
+            "Put" => self.single::<PutRequest>(call).await,
+            "Get" => self.single::<GetRequest>(call).await,
+            "Delete" => self.single::<DeleteRequest>(call).await,
+            "CompareAndSwap" => self.single::<CompareAndSwapRequest>(call).await,
+            "Scan" => self.single::<ScanRequest>(call).await,
+            "OpenSession" => self.single::<OpenSessionRequest>(call).await,
+            "CloseSession" => self.single::<CloseSessionRequest>(call).await,
+            "GetClusterStatus" => self.cluster_status(call).await,
+            "Watch" => self.watch(call).await,
+            "Batch" => Ok(Response::new(batch::serve(self, call.requests?, call.backlog))),
+            _ => Err(not_executed(
+                Code::Unimplemented,
+                "raft.KeyValueService has no such method",
+            )),
+        }
     }
+
+    async fn single<C: UnaryRequest>(&self, call: KeyValueCall) -> Result<Responses, Status> {
+        let (request, share) = self.receive::<C>(call.requests, Some(C::OPERATION)).await?;
+        let (request, pending) = self.begin(request)?;
+        let result = self.node.request(request, call.deadline).await;
+        drop(share);
+        let result = call.backlog.pace(result, call.deadline).await;
+        Ok(one_message(&self.finish::<C>(pending, result)?, &call.backlog))
+    }
+
+    async fn cluster_status(&self, call: KeyValueCall) -> Result<Responses, Status> {
+        self.receive::<GetClusterStatusRequest>(call.requests, None)
+            .await?;
+        let status = self.node.status(call.deadline).await.map_err(failure_status)?;
+        let mut response = one_message(&status, &call.backlog);
+        self.problems.attach(response.metadata_mut());
+        Ok(response)
+    }
+
+    async fn watch(&self, call: KeyValueCall) -> Result<Responses, Status> {
+        let (request, _share) = self.receive(call.requests, None).await?;
+        let watched = self
+            .watchers
+            .watch(self.node.clone(), &self.node_id, request, call.backlog);
+        watched.await.map(Response::new)
+    }
+
+    /// The only message of a request. A failure is counted as one of `operation`.
+    async fn receive<M: Message + Default>(
+        &self,
+        requests: Result<BoxStream<Incoming>, Status>,
+        operation: Option<Operation>,
+    ) -> Result<(M, Option<Share>), Status> {
+        let decoded = async {
+            let message = requests?.try_next().await?;
+            message
+                .ok_or_else(|| Status::internal("the request has no message"))?
+                .decode()
+        };
+        decoded
+            .await
+            .map_err(|error| self.refuse_undecoded(operation, error, REQUEST_BYTES_MAX))
+    }
+}
+
+fn one_message(message: &impl Message, backlog: &Arc<Backlog>) -> Responses {
+    let message = backlog.track(framing::encode(message));
+    Response::new(Box::pin(tokio_stream::once(Ok(message))))
 }
 
 pub(super) fn stamp_to_storage(stamp: Stamp) -> storage::Stamp {
@@ -161,80 +237,6 @@ impl UnaryRequest for CloseSessionRequest {
             index: closed.index,
             existed,
         })
-    }
-}
-
-#[tonic::async_trait]
-impl KeyValueService for KeyValueHandler {
-    type WatchStream = BoxStream<WatchResponse>;
-    type BatchStream = ReceiverStream<Result<BatchResponse, Status>>;
-
-    async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn delete(&self, request: Request<DeleteRequest>) -> Result<Response<DeleteResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn compare_and_swap(
-        &self,
-        request: Request<CompareAndSwapRequest>,
-    ) -> Result<Response<CompareAndSwapResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn scan(&self, request: Request<ScanRequest>) -> Result<Response<ScanResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let watched = self
-            .watchers
-            .watch(self.node.clone(), &self.node_id, request.into_inner());
-        watched.await.map(Response::new)
-    }
-
-    async fn batch(
-        &self,
-        request: Request<Streaming<BatchRequest>>,
-    ) -> Result<Response<Self::BatchStream>, Status> {
-        let results = batch::serve(
-            self.node.clone(),
-            self.node_id.clone(),
-            self.counters.clone(),
-            request.into_inner(),
-        );
-        Ok(Response::new(results))
-    }
-
-    async fn open_session(
-        &self,
-        request: Request<OpenSessionRequest>,
-    ) -> Result<Response<OpenSessionResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn close_session(
-        &self,
-        request: Request<CloseSessionRequest>,
-    ) -> Result<Response<CloseSessionResponse>, Status> {
-        self.single(request).await
-    }
-
-    async fn get_cluster_status(
-        &self,
-        request: Request<GetClusterStatusRequest>,
-    ) -> Result<Response<GetClusterStatusResponse>, Status> {
-        let deadline = deadline::of(&request);
-        let status = self.node.status(deadline).await;
-        let mut response = Response::new(status.map_err(failure_status)?);
-        self.problems.attach(response.metadata_mut());
-        Ok(response)
     }
 }
 

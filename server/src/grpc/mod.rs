@@ -1,11 +1,13 @@
 //! The gRPC services for clients: they validate requests, pass them to the node, and translate its results and errors into the types of
-//! the `.proto` files. What a node reports about itself has these types already. Stateless.
+//! the `.proto` files. What a node reports about itself has these types already.
 
 mod admin;
 mod batch;
 pub(crate) mod deadline;
+pub(crate) mod framing;
 mod key_value;
 mod maintenance;
+pub(crate) mod memory;
 mod refusal;
 mod single;
 mod state;
@@ -13,7 +15,7 @@ mod watch;
 
 pub(crate) use admin::{AdminAccess, AdminHandler};
 pub(crate) use batch::OPERATIONS_MAX as BATCH_OPERATIONS_MAX;
-pub(crate) use key_value::KeyValueHandler;
+pub(crate) use key_value::{KeyValueCall, KeyValueHandler};
 pub(crate) use maintenance::MaintenanceHandler;
 pub use refusal::failure_status;
 pub(crate) use single::PendingCall;

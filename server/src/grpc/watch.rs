@@ -1,5 +1,5 @@
 //! Watches. A watch keeps only its position and reads more changes from the node when the transport asks for a message,
-//! so a slow client takes no memory.
+//! so the changes that a slow client has not read do not pile up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,10 @@ use tokio::time::{Instant, timeout_at};
 use tonic::codegen::BoxStream;
 use tonic::{Code, Status};
 
-use super::KEY_BYTES_MAX;
 use super::key_value::text_or_bytes;
+use super::memory::{Backlog, Contents, Outgoing};
 use super::refusal::{check_length, failure_status, not_executed, with_metadata};
+use super::{KEY_BYTES_MAX, framing};
 use crate::kv::{Events, TooOld};
 use crate::node::{Failure, Handle, header};
 use crate::raft::Index;
@@ -39,7 +40,8 @@ impl Watchers {
         node: Handle,
         node_id: &str,
         request: WatchRequest,
-    ) -> Result<BoxStream<WatchResponse>, Status> {
+        backlog: Arc<Backlog>,
+    ) -> Result<BoxStream<Outgoing>, Status> {
         let cursor = WatchCursor::start(request, *node.applied().borrow())?;
         let permit = self.0.clone().try_acquire_owned().map_err(|_| {
             let text = format!("this node already serves {WATCHERS_MAX} watches; try another node");
@@ -51,11 +53,12 @@ impl Watchers {
             node,
             node_id: node_id.to_owned(),
             cursor,
+            backlog,
             _permit: permit,
         };
         let messages = futures_util::stream::try_unfold(watch, |mut watch| async move {
             let message = watch.next_message().await?;
-            Ok(Some((message, watch)))
+            Ok(Some((watch.backlog.track(framing::encode(&message)), watch)))
         });
         Ok(Box::pin(messages))
     }
@@ -135,6 +138,7 @@ struct Watch {
     node: Handle,
     node_id: String,
     cursor: WatchCursor,
+    backlog: Arc<Backlog>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -156,10 +160,23 @@ impl Watch {
         }
     }
 
+    /// Reads the next changes, and returns them once they may be encoded.
     async fn more(&mut self) -> Result<WatchResponse, Status> {
-        let (prefix, next) = (self.cursor.prefix.clone(), self.cursor.next);
-        let events = self.node.events(prefix, next, WatchCursor::MESSAGE_BYTES).await;
-        let (term, found) = events.map_err(failure_status)?;
-        self.cursor.advance(header(&self.node_id, term), found)
+        loop {
+            let (prefix, next) = (self.cursor.prefix.clone(), self.cursor.next);
+            let events = self.node.events(prefix, next, WatchCursor::MESSAGE_BYTES).await;
+            let (term, found) = events.map_err(failure_status)?;
+            let contents = found.as_ref().map(Contents::of_events).unwrap_or_default();
+            if !contents.is_small() && !self.backlog.has_room() {
+                let Some(_hold) = self.backlog.hold(&contents) else {
+                    // Too many results wait on this node, so the watch reads these changes again.
+                    drop(found);
+                    self.backlog.until_room().await;
+                    continue;
+                };
+                self.backlog.until_room().await;
+            }
+            return self.cursor.advance(header(&self.node_id, term), found);
+        }
     }
 }

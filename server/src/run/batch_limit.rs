@@ -88,13 +88,16 @@ impl Part {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use bytes::Bytes;
     use proptest::prelude::*;
     use prost::Message as _;
     use proto::raft::{BatchGet, BatchRequest, Operation, operation};
 
     use super::*;
     use crate::run::methods::Method;
-    use crate::run::request_limits::{RequestLimits, Unfinished};
+    use crate::run::request_limits::Assembler;
 
     /// A message with unknown fields of every type, a read for each size of a key, and almost as many empty operations as are allowed.
     /// The fields and keys are full of what looks like a tag.
@@ -130,14 +133,17 @@ mod tests {
             piece in 1_usize..400,
         ) {
             let stream: Vec<u8> = messages.iter().flat_map(|sizes| message(sizes)).collect();
-            let mut limits = RequestLimits::new(Method::of("/raft.KeyValueService/Batch"), Unfinished::default());
-            let admitted: usize = stream.chunks(piece).map(|data| limits.admit(data)).sum();
-            let is_refused = limits.refusal().is_some();
-            let valid = messages.iter().take_while(|sizes| sizes.len() <= 5).count();
-            let bytes_of = |count| messages.iter().take(count).map(|sizes| message(sizes).len()).sum::<usize>();
-            prop_assert_eq!(is_refused, valid < messages.len());
-            prop_assert!(admitted >= bytes_of(valid), "earlier messages are whole");
-            prop_assert!(!is_refused || admitted < bytes_of(valid + 1));
+            let mut assembler = Assembler::new(Method::of("/raft.KeyValueService/Batch"), Arc::default());
+            let mut admitted = Vec::new();
+            let ended = stream.chunks(piece).map(Bytes::copy_from_slice).try_for_each(|mut data| {
+                while let Some(message) = assembler.take(&mut data)? {
+                    admitted.push(message.framed);
+                }
+                Ok::<_, tonic::Status>(())
+            });
+            let valid: Vec<_> = messages.iter().take_while(|sizes| sizes.len() <= 5).map(|sizes| message(sizes)).collect();
+            prop_assert_eq!(ended.is_err(), valid.len() < messages.len());
+            prop_assert_eq!(admitted, valid);
         }
     }
 }

@@ -3,10 +3,9 @@
 
 use std::pin::Pin;
 
-use proto::raft::key_value_service_server::KeyValueServiceServer;
+use proto::raft::key_value_service_server::SERVICE_NAME;
 use tokio::sync::watch;
 use tokio_stream::{Stream, StreamExt as _};
-use tonic::server::NamedService;
 use tonic::{Code, Request, Response, Status};
 use tonic_health::ServingStatus;
 use tonic_health::pb::health_check_response::ServingStatus as ReportedStatus;
@@ -14,10 +13,8 @@ use tonic_health::pb::health_server::{Health, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use tonic_health::server::{HealthReporter, HealthService};
 
-use crate::grpc::KeyValueHandler;
-
 /// The service that clients check before they send requests.
-const KEY_VALUES: &str = <KeyValueServiceServer<KeyValueHandler> as NamedService>::NAME;
+const KEY_VALUES: &str = SERVICE_NAME;
 
 /// The health service, and the publisher that updates it.
 pub(super) fn service() -> (HealthPublisher, HealthServer<impl Health>) {

@@ -3,31 +3,35 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::{Builder, Connection, SendResponse};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
+use tonic::Status;
 use tonic::codegen::http::{self, Request, Response, StatusCode, header};
 use tonic::transport::server::Connected;
 
-use super::backlog::Backlog;
 use super::dispatch::Dispatch;
 use super::keep_alive::Activity;
-use super::methods::{Method, Responses};
+use super::methods::{Method, Service};
 use super::read_quota::{BYTES_PER_POLL, ReadQuota};
-use super::request_limits::{RequestLimits, Unfinished};
-use super::streams::{self, RegularCall, RequestBody};
+use super::request_body::{RequestBody, poll_data};
+use super::streams::RegularCall;
 use super::unary::{Call, UnaryCalls, only_message};
 use crate::grpc::deadline::Deadline;
+use crate::grpc::memory::{Backlog, Budget, Outgoing, SMALL_BYTES_MAX, Share, exhausted};
 
 /// Concurrent requests on one client connection.
 const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
-/// HTTP/2 flow control windows: of one request, and of a whole connection.
-const WINDOWS: (u32, u32) = (1 << 20, 8 << 20);
+/// Calls on the regular path that a connection may have even if other clients have used up the node's limit.
+const OWN_CALLS_MAX: usize = 8;
+/// HTTP/2 flow control windows: of one request, and of a whole connection. The largest put fits into the first. Otherwise a client
+/// would begin all its puts before it could finish one.
+const WINDOWS: (u32, u32) = ((1 << 20) + (8 << 10), 8 << 20);
 /// The node closes a connection after it has reset this many streams for protocol errors.
 const ERROR_RESETS_MAX: usize = 1024;
 /// Limit of the calls that a client has reset before the node has taken them. The node takes all in each poll, and a call with its reset
@@ -41,13 +45,13 @@ pub(super) async fn serve<C>(service: Dispatch, connection: C, deadline: Instant
 where
     C: AsyncRead + AsyncWrite + Connected + Unpin,
 {
-    let unary_backlog = Backlog::of_unary_calls(&service.burst);
+    let unary_backlog = Backlog::of_unary_calls(&service.handler.memory);
     let calls = Calls {
         peer: connection.connect_info(),
         unary: UnaryCalls::new(service.handler.clone(), unary_backlog.clone()),
         unary_backlog,
-        stream_backlog: Backlog::of_streams(&service.burst),
-        unfinished: Unfinished::default(),
+        stream_backlog: Backlog::of_streams(&service.handler.memory),
+        own_calls: Budget::new(OWN_CALLS_MAX),
         quota: ReadQuota::default(),
         activity: Activity::default(),
         service,
@@ -70,6 +74,7 @@ where
         .initial_window_size(WINDOWS.0)
         .initial_connection_window_size(WINDOWS.1)
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
+        .max_send_buffer_size(SMALL_BYTES_MAX)
         .max_header_list_size(HEADER_BYTES_MAX)
         .max_local_error_reset_streams(Some(ERROR_RESETS_MAX))
         .max_pending_accept_reset_streams(CLIENT_RESETS_MAX)
@@ -81,6 +86,11 @@ where
     let mut http = http?;
     let pings = http.ping_pong().expect("they are taken only here");
     let mut gone = pin!(calls.activity.clone().peer_is_gone(pings));
+    let backlogs = [
+        Arc::clone(&calls.unary_backlog),
+        Arc::clone(&calls.stream_backlog),
+    ];
+    let mut stalled = pin!(Backlog::reader_has_stalled(&backlogs));
     let mut is_closing = false;
     loop {
         tokio::select! {
@@ -89,6 +99,10 @@ where
             _ = closed.changed(), if !is_closing => {
                 is_closing = true;
                 http.graceful_shutdown();
+            }
+            () = &mut stalled => {
+                tracing::warn!("closed a connection whose client has stopped reading its responses: other clients need the memory");
+                return Ok(());
             }
             () = &mut gone => {
                 tracing::debug!("closed a connection that did not answer a ping");
@@ -104,9 +118,9 @@ struct Calls<P> {
     /// The connection info, which is attached to tonic's requests so that services can identify the caller.
     peer: P,
     unary: UnaryCalls,
-    unary_backlog: Backlog,
-    stream_backlog: Backlog,
-    unfinished: Unfinished,
+    unary_backlog: Arc<Backlog>,
+    stream_backlog: Arc<Backlog>,
+    own_calls: Arc<Budget>,
     quota: ReadQuota,
     activity: Activity,
 }
@@ -115,7 +129,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
     /// Completes when the connection has ended.
     fn poll<C: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
-        http: &mut Connection<C, Bytes>,
+        http: &mut Connection<C, Outgoing>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), h2::Error>> {
         self.quota.renew();
@@ -133,7 +147,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
         ended
     }
 
-    fn begin(&mut self, request: Request<RecvStream>, mut reply: SendResponse<Bytes>) {
+    fn begin(&mut self, request: Request<RecvStream>, mut reply: SendResponse<Outgoing>) {
         self.activity.record();
         // A call that waits registers a waker of its own.
         let cx = &mut Context::from_waker(Waker::noop());
@@ -149,7 +163,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
         let plain = !head.headers.contains_key("grpc-encoding");
         let mut first = None;
         if let Some(call) = Call::of(head.uri.path()).filter(|_| plain) {
-            if let Poll::Ready(data) = streams::poll_data(&mut rest, cx) {
+            if let Poll::Ready(data) = poll_data(&mut rest, cx) {
                 first = data;
             }
             if let Some(Ok(data)) = &first
@@ -163,19 +177,44 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
         }
         head.extensions.insert(self.peer.clone());
         let method = Method::of(head.uri.path());
+        let activity = self.activity.clone();
+        let body = RequestBody {
+            first,
+            rest,
+            activity,
+        };
+        let share = match self.admit(method) {
+            Ok(share) => share,
+            Err(refusal) => {
+                body.discard();
+                return drop(reply.send_response(refusal.into_http(), true));
+            }
+        };
+        let backlog = if method.streams_values {
+            &self.stream_backlog
+        } else {
+            &self.unary_backlog
+        };
         let call = RegularCall {
             service: self.service.clone(),
             method,
             deadline,
-            backlog: match method.responses {
-                Responses::Unpaced => None,
-                Responses::Values => Some(self.unary_backlog.clone()),
-                Responses::StreamOfValues => Some(self.stream_backlog.clone()),
-            },
+            backlog: Arc::clone(backlog),
+            _share: share,
         };
-        let limits = RequestLimits::new(method, self.unfinished.clone());
-        let body = RequestBody::new(first, rest, limits, self.activity.clone());
         tokio::spawn(call.answer(Request::from_parts(head, body), reply));
+    }
+
+    /// Counts a call on the regular path, unless it is a peer's.
+    fn admit(&self, method: Method) -> Result<Option<Share>, Status> {
+        if method.service == Service::Peers {
+            return Ok(None);
+        }
+        let all_calls = &self.service.handler.memory.calls;
+        let share = self.own_calls.try_take(1).or_else(|| all_calls.try_take(1));
+        share
+            .map(Some)
+            .ok_or_else(|| exhausted("the clients of this node have too many open calls"))
     }
 }
 

@@ -1,33 +1,32 @@
 //! What the transport has to know about a gRPC method, by its path.
 
-use crate::counters::Operation;
 use crate::grpc::REQUEST_BYTES_MAX;
 
-/// The limit of a request to a service that sets none.
-const TONIC_REQUEST_BYTES_MAX: usize = 4 << 20;
+/// What the paths of the key-value service begin with.
+pub(super) const KEY_VALUES: &str = "/raft.KeyValueService/";
+/// The limit of a message to [`Service::Other`]. Such a message has only names and addresses, and so needs no budget.
+const OTHER_REQUEST_BYTES_MAX: usize = 16 << 10;
 
-/// How large the responses of a method can be.
+/// The services that the transport treats differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Responses {
-    /// Small, or limited by the handler.
-    Unpaced,
-    /// One message with values.
-    Values,
-    /// A stream of messages with values.
-    StreamOfValues,
+pub(super) enum Service {
+    KeyValues,
+    Peers,
+    /// Administration, state, backups, health and reflection.
+    Other,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Method {
+    pub(super) service: Service,
     /// A method of this project whose request is one message. Its handler runs only when all of that is decoded.
     pub(super) takes_one_message: bool,
     /// The limit of each message of its request.
     pub(super) request_bytes_max: usize,
     /// Whether its request is a stream of batches.
     pub(super) takes_batches: bool,
-    /// What the request counters count it as.
-    pub(super) operation: Option<Operation>,
-    pub(super) responses: Responses,
+    /// Whether its response is a stream of messages with values.
+    pub(super) streams_values: bool,
     /// Whether its deadline also ends a response that has begun. That of a backup does not: `server ctl` of all releases sets it for the
     /// start of a transfer of any length.
     pub(super) ends_at_deadline: bool,
@@ -35,29 +34,19 @@ pub(super) struct Method {
 
 impl Method {
     pub(super) fn of(path: &str) -> Method {
-        let name = path.strip_prefix("/raft.KeyValueService/");
-        let is_of_peers = path.starts_with("/raft.peer.");
-        let is_own = path.starts_with("/raft.") && !is_of_peers;
+        let name = path.strip_prefix(KEY_VALUES);
+        let (service, request_bytes_max) = match name {
+            Some(_) => (Service::KeyValues, REQUEST_BYTES_MAX),
+            None if path.starts_with("/raft.peer.") => (Service::Peers, crate::FRAME_BYTES_MAX),
+            None => (Service::Other, OTHER_REQUEST_BYTES_MAX),
+        };
+        let takes_batches = name == Some("Batch");
         Method {
-            takes_one_message: is_own && name != Some("Batch"),
-            request_bytes_max: match name {
-                Some(_) => REQUEST_BYTES_MAX,
-                None if is_of_peers => crate::FRAME_BYTES_MAX,
-                None => TONIC_REQUEST_BYTES_MAX,
-            },
-            takes_batches: name == Some("Batch"),
-            operation: match name {
-                Some("Get" | "Scan") => Some(Operation::Read),
-                Some("Put" | "Delete" | "CompareAndSwap" | "OpenSession" | "CloseSession") => {
-                    Some(Operation::Write)
-                }
-                _ => None,
-            },
-            responses: match name {
-                Some("Get" | "Scan" | "CompareAndSwap") => Responses::Values,
-                Some("Watch" | "Batch") => Responses::StreamOfValues,
-                _ => Responses::Unpaced,
-            },
+            service,
+            takes_one_message: path.starts_with("/raft.") && service != Service::Peers && !takes_batches,
+            request_bytes_max,
+            takes_batches,
+            streams_values: matches!(name, Some("Watch" | "Batch")),
             ends_at_deadline: path != "/raft.MaintenanceService/Backup",
         }
     }

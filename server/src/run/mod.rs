@@ -1,6 +1,5 @@
 //! Runs a node: from checked flags to a serving node, and back to an orderly shutdown.
 
-mod backlog;
 mod batch_limit;
 mod connections;
 mod cork;
@@ -13,6 +12,7 @@ mod methods;
 mod missing_data;
 mod opening;
 mod read_quota;
+mod request_body;
 mod request_limits;
 mod serving;
 mod streams;

@@ -1,182 +1,168 @@
-//! The limits of a request on the regular path, checked as its data arrives and before tonic decodes it.
+//! Assembles the messages of a client's request on the regular path, and checks their limits as the data arrives.
 //!
-//! A message for which its connection has no memory left is refused, and does not wait. The HTTP/2 library releases the windows of a
-//! stream and of its connection only together, so a few waiting streams would use up the window that the others need to finish. A
-//! connection window that covers the windows of all streams would admit as much as the limit here does.
+//! A message for which the node has no memory left is refused at its prefix, and does not wait. The HTTP/2 library releases the windows
+//! of a stream and of its connection only together, so a few waiting streams would use up the window that the others need to finish.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use bytes::{Buf as _, Bytes};
 use tonic::Status;
 
-use super::backlog::SMALL_BYTES_MAX;
 use super::batch_limit::OperationCount;
-use super::methods::Method;
-use super::unary::PREFIX_BYTES;
+use super::methods::{Method, Service};
 use crate::grpc::BATCH_OPERATIONS_MAX;
+use crate::grpc::framing::{Incoming, PREFIX_BYTES};
+use crate::grpc::memory::{Memory, Share};
 
-/// Limit of the unfinished requests of one connection. A client may interleave the largest put on each of its 1,024 streams.
-const UNFINISHED_BYTES_MAX: usize = 1100 << 20;
-
-/// The bytes that the unfinished requests of a connection have reserved. The node has one thread for all connections.
-#[derive(Clone, Default)]
-pub(super) struct Unfinished(Arc<AtomicUsize>);
-
-/// The share of one request in [`Unfinished`]: its largest message. tonic allocates a buffer for the length that a prefix announces,
-/// and keeps it until the request ends.
-struct Reservation {
-    bytes: usize,
-    total: Unfinished,
-}
-
-impl Reservation {
-    /// Returns false if there is no room for a message of this length. The limit of streams bounds the small ones.
-    fn grow_to(&mut self, length: usize) -> bool {
-        if length <= self.bytes.max(SMALL_BYTES_MAX) {
-            return true;
-        }
-        let more = length - self.bytes;
-        let fits = self.total.0.load(Relaxed) + more <= UNFINISHED_BYTES_MAX;
-        if fits {
-            self.total.0.fetch_add(more, Relaxed);
-            self.bytes = length;
-        }
-        fits
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.total.0.fetch_sub(self.bytes, Relaxed);
-    }
-}
-
-/// What a request has too much of.
-#[derive(Clone, Copy)]
-enum Excess {
-    /// tonic would execute the first message of a unary call, and ignore the rest.
-    Messages,
-    Operations,
-    Bytes,
-}
-
-/// The position in the messages of one request.
-pub(super) struct RequestLimits {
+/// The current message of one request.
+pub(super) struct Assembler {
     method: Method,
-    prefix: [u8; PREFIX_BYTES],
-    /// How much of the next prefix has arrived.
-    prefix_bytes: usize,
-    /// The bytes of the current message that are still to come; 0 between messages.
-    left: usize,
-    has_message: bool,
+    memory: Arc<Memory>,
+    /// What has arrived of the message, with its prefix.
+    buffer: Vec<u8>,
+    /// The length of the message with its prefix, once the prefix has arrived.
+    length: Option<usize>,
     operations: OperationCount,
-    reservation: Reservation,
-    excess: Option<Excess>,
+    share: Option<Share>,
 }
 
-impl RequestLimits {
-    pub(super) fn new(method: Method, total: Unfinished) -> RequestLimits {
-        RequestLimits {
+impl Assembler {
+    pub(super) fn new(method: Method, memory: Arc<Memory>) -> Assembler {
+        Assembler {
             method,
-            prefix: [0; PREFIX_BYTES],
-            prefix_bytes: 0,
-            left: 0,
-            has_message: false,
+            memory,
+            buffer: Vec::new(),
+            length: None,
             operations: OperationCount::default(),
-            reservation: Reservation { bytes: 0, total },
-            excess: None,
+            share: None,
         }
     }
 
-    /// Takes the next data of the request. Returns how many of its bytes are within the limits.
-    pub(super) fn admit(&mut self, data: &[u8]) -> usize {
-        let mut admitted = 0;
-        while admitted < data.len() && self.excess.is_none() {
-            if self.left > 0 {
-                admitted += self.take_content(&data[admitted..]);
-            } else {
-                self.excess = self.take_prefix(data[admitted]);
-                admitted += usize::from(self.excess.is_none());
+    /// Consumes all data, or that up to the end of a message of a stream, which it returns. An error ends the request.
+    pub(super) fn take(&mut self, data: &mut Bytes) -> Result<Option<Incoming>, Status> {
+        while !data.is_empty() {
+            if self.is_complete() {
+                return Err(Status::unimplemented(
+                    "this method takes one message, and the request has more",
+                ));
+            }
+            let missing = self.length.unwrap_or(PREFIX_BYTES) - self.buffer.len();
+            let part = &data[..missing.min(data.len())];
+            if self.length.is_some() && self.method.takes_batches && self.operations.admit(part) < part.len()
+            {
+                let text = format!("a batch has at most {BATCH_OPERATIONS_MAX} operations");
+                return Err(Status::invalid_argument(text));
+            }
+            self.buffer.extend_from_slice(part);
+            data.advance(part.len());
+            if let (None, Some(&prefix)) = (self.length, self.buffer.first_chunk()) {
+                self.begin(prefix)?;
+            }
+            if self.is_complete() && !self.method.takes_one_message {
+                return Ok(Some(self.message()));
             }
         }
-        admitted
+        Ok(None)
     }
 
-    /// The error that follows the admitted bytes, if the request has gone beyond a limit.
-    pub(super) fn refusal(&self) -> Option<Status> {
-        Some(match self.excess? {
-            Excess::Messages => {
-                Status::unimplemented("this method takes one message, and the request has more")
-            }
-            Excess::Operations => {
-                Status::invalid_argument(format!("a batch has at most {BATCH_OPERATIONS_MAX} operations"))
-            }
-            Excess::Bytes => Status::resource_exhausted(format!(
-                "the unfinished requests of this connection would exceed {} MiB; retry when some have ended",
-                UNFINISHED_BYTES_MAX >> 20
-            )),
-        })
+    /// The request has ended. Returns its message if its method takes only one.
+    pub(super) fn end(&mut self) -> Result<Option<Incoming>, Status> {
+        if self.is_complete() {
+            Ok(Some(self.message()))
+        } else if self.buffer.is_empty() {
+            Ok(None)
+        } else {
+            Err(Status::internal("the request ends within a message"))
+        }
     }
 
-    fn take_prefix(&mut self, byte: u8) -> Option<Excess> {
-        if self.has_message && self.method.takes_one_message {
-            return Some(Excess::Messages);
-        }
-        self.prefix[self.prefix_bytes] = byte;
-        self.prefix_bytes = (self.prefix_bytes + 1) % PREFIX_BYTES;
-        if self.prefix_bytes > 0 {
-            return None;
-        }
-        let [_, length @ ..] = self.prefix;
-        self.left = u32::from_be_bytes(length) as usize;
-        self.has_message = true;
-        self.operations = OperationCount::default();
-        // tonic refuses a longer message at its prefix, with an error that invites no retry.
-        let is_buffered = self.left <= self.method.request_bytes_max;
-        (is_buffered && !self.reservation.grow_to(self.left)).then_some(Excess::Bytes)
+    /// How much has arrived of a message that has a share of the node's budget.
+    pub(super) fn counted_bytes(&self) -> Option<usize> {
+        self.share.as_ref().map(|_| self.buffer.len())
     }
 
-    /// Takes the part of the data that belongs to the current message. Returns how many bytes it has admitted.
-    fn take_content(&mut self, data: &[u8]) -> usize {
-        let content = &data[..data.len().min(self.left)];
-        self.left -= content.len();
-        if !self.method.takes_batches {
-            return content.len();
+    pub(super) fn is_memory_scarce(&self) -> bool {
+        self.memory.requests.is_scarce()
+    }
+
+    fn begin(&mut self, [flag, length @ ..]: [u8; PREFIX_BYTES]) -> Result<(), Status> {
+        if flag != 0 {
+            return Err(Status::internal(
+                "a message is marked as compressed, but its call names no compression",
+            ));
         }
-        let admitted = self.operations.admit(content);
-        self.excess = (admitted < content.len()).then_some(Excess::Operations);
-        admitted
+        let (length, limit) = (u32::from_be_bytes(length) as usize, self.method.request_bytes_max);
+        if length > limit {
+            return Err(Status::out_of_range(format!(
+                "a message has {length} bytes; at most {limit} are allowed"
+            )));
+        }
+        if self.method.service == Service::KeyValues {
+            self.share = self.memory.admit_request(length)?;
+        }
+        self.buffer.reserve_exact(length);
+        self.length = Some(PREFIX_BYTES + length);
+        Ok(())
+    }
+
+    fn is_complete(&self) -> bool {
+        self.length == Some(self.buffer.len())
+    }
+
+    fn message(&mut self) -> Incoming {
+        (self.length, self.operations) = (None, OperationCount::default());
+        Incoming {
+            framed: std::mem::take(&mut self.buffer).into(),
+            share: self.share.take(),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use tonic::Code;
 
     use super::*;
 
-    fn message(length: usize) -> Vec<u8> {
+    fn message(length: usize) -> Bytes {
         let mut message = vec![0; PREFIX_BYTES + length];
         message[1..PREFIX_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
-        message
+        message.into()
     }
 
     #[test]
-    fn a_stream_counts_with_its_largest_message_until_it_ends() {
-        let others = UNFINISHED_BYTES_MAX - 20_000;
-        let total = Unfinished(Arc::new(AtomicUsize::new(others)));
-        let mut limits = RequestLimits::new(Method::of("/raft.KeyValueService/Batch"), total.clone());
-        let fitting = [10_000, 20_000, 0, 20_000, 10_000].map(message).concat();
-        assert_eq!(limits.admit(&fitting), fitting.len());
-        assert_eq!(total.0.load(Relaxed), UNFINISHED_BYTES_MAX);
-
-        let admitted = limits.admit(&[message(10), message(20_001)].concat());
-        assert_eq!(admitted, 10 + 2 * PREFIX_BYTES - 1, "tonic sees no whole prefix");
+    fn a_message_counts_from_its_prefix_and_its_stream_keeps_nothing_of_it() {
+        let memory: Arc<Memory> = Arc::default();
+        let mut stream = Assembler::new(Method::of("/raft.KeyValueService/Batch"), memory.clone());
+        let mut data = message(20_000);
+        assert!(stream.take(&mut data.split_to(PREFIX_BYTES)).unwrap().is_none());
+        assert_eq!(memory.requests.used(), 20_000);
+        let whole = stream.take(&mut data).unwrap().unwrap();
         assert_eq!(
-            limits.refusal().map(|error| error.code()),
-            Some(Code::ResourceExhausted)
+            (&whole.framed, memory.requests.used()),
+            (&message(20_000), 20_000)
         );
-        drop(limits);
-        assert_eq!(total.0.load(Relaxed), others);
+        drop(whole);
+        assert_eq!((memory.requests.used(), stream.buffer.capacity()), (0, 0));
+    }
+
+    #[test]
+    fn only_large_requests_for_keys_need_room() {
+        let memory: Arc<Memory> = Arc::default();
+        let _others: Vec<_> = std::iter::from_fn(|| memory.requests.try_take(1 << 20)).collect();
+        let reflection = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+        for (path, length, expected) in [
+            ("/raft.KeyValueService/Put", 4096, None),
+            ("/raft.KeyValueService/Put", 4097, Some(Code::ResourceExhausted)),
+            ("/raft.KeyValueService/Put", 6 << 20, Some(Code::OutOfRange)),
+            ("/raft.AdminService/TakeSnapshot", 16 << 10, None),
+            (reflection, 17 << 10, Some(Code::OutOfRange)),
+        ] {
+            let mut request = Assembler::new(Method::of(path), memory.clone());
+            let refusal = request.take(&mut message(length).slice(..PREFIX_BYTES)).err();
+            assert_eq!(refusal.map(|error| error.code()), expected, "{path}, {length}");
+        }
     }
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use proto::peer::peer_service_server::PeerServiceServer;
 use proto::raft::admin_service_server::AdminServiceServer;
-use proto::raft::key_value_service_server::KeyValueServiceServer;
 use proto::raft::maintenance_service_server::MaintenanceServiceServer;
 use proto::raft::membership_service_server::MembershipServiceServer;
 use proto::raft::state_service_server::StateServiceServer;
@@ -15,7 +14,6 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tonic::service::Routes;
 
-use super::backlog::Burst;
 use super::dispatch::Dispatch;
 use super::{NodeError, connections, direct, health};
 use crate::grpc::{AdminHandler, KeyValueHandler, MaintenanceHandler, StateHandler};
@@ -50,16 +48,12 @@ impl Serving {
         let (close, closed) = watch::channel(false);
         let (health_publisher, health) = health::service();
         let publishing = tokio::spawn(health_publisher.clone().publish(self.leader_known));
-        let handler = Arc::new(self.service);
         let service = Dispatch {
-            handler: Arc::clone(&handler),
-            key_values: KeyValueServiceServer::from_arc(handler)
-                .max_decoding_message_size(crate::grpc::REQUEST_BYTES_MAX),
+            handler: Arc::new(self.service),
             others: others(self.admins, self.states, self.peers)
                 .add_service(MaintenanceServiceServer::new(self.maintenance))
                 .add_service(health)
                 .prepare(),
-            burst: Burst::default(),
         };
         let incoming = connections::incoming(self.listener, self.connections_max);
         let stopped = wait_until(closed);

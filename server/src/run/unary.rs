@@ -1,7 +1,7 @@
 //! Fast path for calls with one key: one message in, one message out.
 //!
 //! A request that arrived as one whole, uncompressed message needs no task, timer or channel of its own, and none of the
-//! layers for streams. It gets the same response as through tonic.
+//! layers for streams. It gets the same response as on the regular path.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -10,23 +10,20 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::Bytes;
 use h2::server::SendResponse;
-use prost::Message;
 use proto::raft::{CompareAndSwapRequest, DeleteRequest, GetRequest, PutRequest};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 use tonic::Status;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 
-use super::backlog::{Backlog, SMALL_BYTES_MAX};
-use crate::grpc::deadline::until;
+use super::methods::KEY_VALUES;
+use crate::grpc::framing::{self, PREFIX_BYTES};
+use crate::grpc::memory::{Backlog, Outgoing, Share};
 use crate::grpc::{KeyValueHandler, PendingCall, REQUEST_BYTES_MAX, UnaryRequest};
-use crate::kv::{Applied, Reply};
-use crate::node::{Answer, ClientRequest, Failure, Found, Read, Responder, ResultValue};
+use crate::node::{Answer, ClientRequest, Failure, Responder, ResultValue};
 
-/// gRPC's prefix of a message: a compression flag, and the length.
-pub(super) const PREFIX_BYTES: usize = 5;
 /// A call that its client has cancelled is dropped within this time.
 const CANCELLATION_DELAY: Duration = Duration::from_millis(50);
 
@@ -44,7 +41,7 @@ pub(super) enum Call {
 impl Call {
     /// The call of a path, if it has a fast path.
     pub(super) fn of(path: &str) -> Option<Call> {
-        Some(match path.strip_prefix("/raft.KeyValueService/")? {
+        Some(match path.strip_prefix(KEY_VALUES)? {
             "Put" => Call::Put,
             "Get" => Call::Get,
             "Delete" => Call::Delete,
@@ -59,25 +56,32 @@ struct Waiting {
     call: PendingCall,
     /// [`respond`] for this call's type of request.
     respond: fn(&KeyValueHandler, PendingCall, NodeResult) -> Result<Bytes, Status>,
-    reply: SendResponse<Bytes>,
+    reply: SendResponse<Outgoing>,
     deadline: Option<Instant>,
     /// The node drops a read once this is gone.
     _interest: Arc<()>,
+    /// Its share of the budget for requests, unless it is small.
+    share: Option<Share>,
 }
 
 impl Waiting {
-    fn respond(self, service: &KeyValueHandler, result: NodeResult, backlog: &Backlog) {
+    fn respond(self, service: &KeyValueHandler, result: NodeResult, backlog: &Arc<Backlog>) {
         let response = (self.respond)(service, self.call, result);
         send(self.reply, response.map(|message| backlog.track(message)));
     }
 
     /// Keeps the result until the backlog has room for it.
-    async fn respond_later(mut self, service: Arc<KeyValueHandler>, result: NodeResult, backlog: Backlog) {
+    async fn respond_later(
+        mut self,
+        service: Arc<KeyValueHandler>,
+        result: NodeResult,
+        backlog: Arc<Backlog>,
+    ) {
+        self.share = None;
         let result = tokio::select! {
             biased;
             _ = poll_fn(|cx| self.reply.poll_reset(cx)) => return,
-            () = backlog.until_room() => result,
-            () = until(self.deadline) => Err(Failure::late(self.call.is_write())),
+            result = backlog.pace(result, self.deadline) => result,
         };
         self.respond(&service, result, &backlog);
     }
@@ -86,7 +90,7 @@ impl Waiting {
 /// The calls of one connection that take the fast path.
 pub(super) struct UnaryCalls {
     service: Arc<KeyValueHandler>,
-    backlog: Backlog,
+    backlog: Arc<Backlog>,
     waiting: HashMap<u64, Waiting>,
     next_id: u64,
     /// Requests not yet submitted. They have the highest IDs.
@@ -100,7 +104,7 @@ pub(super) struct UnaryCalls {
 }
 
 impl UnaryCalls {
-    pub(super) fn new(service: Arc<KeyValueHandler>, backlog: Backlog) -> UnaryCalls {
+    pub(super) fn new(service: Arc<KeyValueHandler>, backlog: Arc<Backlog>) -> UnaryCalls {
         let (results_in, results) = mpsc::unbounded_channel();
         UnaryCalls {
             service,
@@ -121,7 +125,7 @@ impl UnaryCalls {
         call: Call,
         deadline: Option<Instant>,
         message: Bytes,
-        reply: SendResponse<Bytes>,
+        reply: SendResponse<Outgoing>,
     ) {
         match call {
             Call::Put => self.begin_as::<PutRequest>(message, deadline, reply),
@@ -135,14 +139,15 @@ impl UnaryCalls {
         &mut self,
         message: Bytes,
         deadline: Option<Instant>,
-        reply: SendResponse<Bytes>,
+        reply: SendResponse<Outgoing>,
     ) {
-        let decoded = C::decode(message).map_err(|error| {
-            let error = Status::internal(error.to_string());
-            self.service
-                .refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX)
-        });
-        let (request, call) = match decoded.and_then(|request| self.service.begin(request)) {
+        let service = &self.service;
+        let admitted = service.memory.admit_request(message.len());
+        let begun = admitted
+            .and_then(|share| Ok((framing::decode::<C>(message)?, share)))
+            .map_err(|error| service.refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX))
+            .and_then(|(request, share)| Ok((service.begin(request)?, share)));
+        let ((request, call), share) = match begun {
             Ok(begun) => begun,
             Err(refused) => return send(reply, Err(refused)),
         };
@@ -163,6 +168,7 @@ impl UnaryCalls {
             reply,
             deadline,
             _interest: interest,
+            share,
         };
         self.waiting.insert(id, waiting);
     }
@@ -229,28 +235,11 @@ impl UnaryCalls {
             return;
         };
         let result = result(&waiting.call);
-        if value_bytes(&result) <= SMALL_BYTES_MAX || self.backlog.has_room() {
+        if self.backlog.takes(&result) {
             waiting.respond(&self.service, result, &self.backlog);
         } else {
             tokio::spawn(waiting.respond_later(Arc::clone(&self.service), result, self.backlog.clone()));
         }
-    }
-}
-
-/// The size of the value in a result.
-fn value_bytes(result: &NodeResult) -> usize {
-    match result.as_ref().map(|answer| &answer.value) {
-        Ok(
-            ResultValue::Found(Found {
-                read: Read::Key(version),
-                ..
-            })
-            | ResultValue::Applied(Applied {
-                reply: Reply::NotSwapped(version),
-                ..
-            }),
-        ) => version.value.as_ref().map_or(0, Bytes::len),
-        _ => 0,
     }
 }
 
@@ -260,17 +249,11 @@ fn respond<C: UnaryRequest>(
     call: PendingCall,
     result: NodeResult,
 ) -> Result<Bytes, Status> {
-    let message = service.finish::<C>(call, result)?;
-    let length = message.encoded_len();
-    let mut framed = BytesMut::with_capacity(PREFIX_BYTES + length);
-    framed.put_u8(0);
-    framed.put_u32(length as u32);
-    message.encode(&mut framed).expect("there is room for it");
-    Ok(framed.freeze())
+    Ok(framing::encode(&service.finish::<C>(call, result)?))
 }
 
 /// Queues a response. That fails only if the client has cancelled the call.
-fn send(mut reply: SendResponse<Bytes>, response: Result<Bytes, Status>) {
+fn send(mut reply: SendResponse<Outgoing>, response: Result<Outgoing, Status>) {
     let message = match response {
         Ok(message) => message,
         Err(refused) => return drop(reply.send_response(refused.into_http(), true)),

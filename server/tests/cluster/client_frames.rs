@@ -5,8 +5,7 @@ use crate::common::calls::{self, put, serving_node};
 use crate::common::{WAIT_LIMIT, client, timed};
 use crate::process::cluster_that_hangs;
 use bytes::Bytes;
-use futures_util::future::{join_all, select_all};
-use h2::SendStream;
+use futures_util::future::join_all;
 use h2::client::{ResponseFuture, SendRequest};
 use nix::sys::signal::Signal;
 use prost::Message as _;
@@ -19,8 +18,8 @@ use tonic::codegen::http::{HeaderMap, Method, Request};
 
 /// A response, as the client sees it.
 #[derive(Debug, PartialEq)]
-struct Answer {
-    status: String,
+pub(crate) struct Answer {
+    pub(crate) status: String,
     text: String,
     outcome: String,
     data: Vec<u8>,
@@ -42,7 +41,7 @@ async fn call_within(timeout: &str, http: &mut SendRequest<Bytes>, name: &str, p
     receive(response).await
 }
 
-fn head(name: &str, timeout: &str) -> Request<()> {
+pub(crate) fn head(name: &str, timeout: &str) -> Request<()> {
     Request::post(format!("http://localhost/raft.KeyValueService/{name}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
@@ -51,14 +50,14 @@ fn head(name: &str, timeout: &str) -> Request<()> {
         .unwrap()
 }
 
-async fn connect(address: impl ToSocketAddrs) -> SendRequest<Bytes> {
+pub(crate) async fn connect(address: impl ToSocketAddrs) -> SendRequest<Bytes> {
     let stream = TcpStream::connect(address).await.unwrap();
     let (http, connection) = h2::client::handshake(stream).await.unwrap();
     tokio::spawn(connection);
     http
 }
 
-async fn receive(response: ResponseFuture) -> Answer {
+pub(crate) async fn receive(response: ResponseFuture) -> Answer {
     let (head, mut body) = response.await.unwrap().into_parts();
     let mut data = Vec::new();
     while let Some(bytes) = body.data().await {
@@ -80,7 +79,7 @@ async fn receive(response: ResponseFuture) -> Answer {
     }
 }
 
-fn framed(compressed: u8, length: usize, message: &[u8]) -> Vec<u8> {
+pub(crate) fn framed(compressed: u8, length: usize, message: &[u8]) -> Vec<u8> {
     let mut frame = vec![compressed];
     frame.extend_from_slice(&(length as u32).to_be_bytes());
     frame.extend_from_slice(message);
@@ -209,7 +208,7 @@ async fn a_connection_that_stops_in_its_handshake_is_closed_and_an_older_one_is_
 }
 
 /// The most memory that a process has had, in MiB.
-fn peak_memory(pid: u32) -> u64 {
+pub(crate) fn peak_memory(pid: u32) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
     line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() >> 10
@@ -265,76 +264,28 @@ async fn responses_that_nobody_reads_are_not_encoded() {
     );
 }
 
-/// Begins puts of which only the prefix is sent.
-fn announce(
-    http: &mut SendRequest<Bytes>,
-    count: usize,
-    length: usize,
-) -> (Vec<ResponseFuture>, Vec<SendStream<Bytes>>) {
-    let begin = |_| {
-        let (response, mut sending) = http.send_request(head("Put", "10M"), false).unwrap();
-        sending.send_data(framed(0, length, &[]).into(), false).unwrap();
-        (response, sending)
-    };
-    (0..count).map(begin).unzip()
-}
-
-/// Ends requests with the same data, and checks the status of each.
-async fn finish(
-    responses: Vec<ResponseFuture>,
-    mut requests: Vec<SendStream<Bytes>>,
-    rest: Bytes,
-    status: &str,
-) {
-    for request in &mut requests {
-        request.send_data(rest.clone(), true).unwrap();
-    }
-    let answers = join_all(responses.into_iter().map(receive));
-    for answer in timeout(WAIT_LIMIT, answers).await.unwrap() {
-        assert_eq!(answer.status, status, "{answer:?}");
-    }
-}
-
 #[tokio::test]
-async fn unfinished_requests_beyond_the_limit_of_their_connection_are_refused() {
+async fn every_method_of_the_service_is_served_but_not_with_compression() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, port) = serving_node(&dir).await;
     let mut http = connect(("127.0.0.1", port)).await;
-    let (responses, mut requests) = announce(&mut http, 1100 / 5 + 1, 5 << 20);
-    let (refused, at, responses) = timeout(WAIT_LIMIT, select_all(responses)).await.unwrap();
-    let refused = refused.unwrap();
-    assert_eq!(refused.headers()["grpc-status"], "8", "{refused:?}");
-    assert_eq!(refused.headers()[metadata::OUTCOME], metadata::NOT_EXECUTED);
-    drop(requests.swap_remove(at));
-
-    // Neither small calls nor other connections are affected.
-    let small = put("k", "v").encode_to_vec();
-    let small = framed(0, small.len(), &small);
-    let answer = call(&mut http, "Put", &[&small[..3], &small[3..]]).await;
-    assert_eq!(answer.status, "0", "{answer:?}");
-    let large = put("k", &"x".repeat(64 << 10));
-    client(port).put(timed(large.clone())).await.unwrap();
-
-    // The others were admitted: they fail only as cut messages, and that makes room.
-    finish(responses, requests, Bytes::new(), "13").await;
-    let large = framed(0, large.encoded_len(), &large.encode_to_vec());
-    let answer = call(&mut http, "Put", &[&large]).await;
-    assert_eq!(answer.status, "0", "{answer:?}");
-}
-
-#[tokio::test]
-async fn the_largest_put_may_be_unfinished_on_every_stream_of_a_connection() {
-    // Together they are twice the window of the connection.
-    const COMPLETED: usize = 16;
-    let dir = tempfile::tempdir().unwrap();
-    let (_node, port) = serving_node(&dir).await;
-    let mut http = connect(("127.0.0.1", port)).await;
-    let largest = Bytes::from(put(&"k".repeat(4096), &"x".repeat(1 << 20)).encode_to_vec());
-    let (cut_responses, cut_requests) = announce(&mut http, 1024 - COMPLETED, largest.len());
-    let (responses, requests) = announce(&mut http, COMPLETED, largest.len());
-    finish(responses, requests, largest, "0").await;
-    // None of the earlier ones was refused: they fail only as cut messages.
-    finish(cut_responses, cut_requests, Bytes::new(), "13").await;
+    let pool = prost_reflect::DescriptorPool::decode(proto::DESCRIPTORS).unwrap();
+    for method in pool
+        .get_service_by_name("raft.KeyValueService")
+        .unwrap()
+        .methods()
+    {
+        for (encoding, status) in [("identity", "13"), ("gzip", "12")] {
+            let mut request = head(method.name(), "1M");
+            request
+                .headers_mut()
+                .insert("grpc-encoding", encoding.parse().unwrap());
+            let (response, mut sending) = http.send_request(request, false).unwrap();
+            sending.send_data(framed(0, 1, &[0xff]).into(), true).unwrap();
+            assert_eq!(receive(response).await.status, status, "{}", method.name());
+        }
+    }
+    assert_eq!(call(&mut http, "Other", &[&[0; 5]]).await.status, "12");
 }
 
 #[tokio::test]

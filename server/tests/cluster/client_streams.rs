@@ -387,13 +387,13 @@ async fn a_watch_on_a_node_that_was_given_a_snapshot_ends_where_the_changes_are_
 }
 
 /// One stream of operations.
-struct Batch {
+pub(crate) struct Batch {
     requests: mpsc::Sender<BatchRequest>,
-    answers: Streaming<BatchResponse>,
+    pub(crate) answers: Streaming<BatchResponse>,
 }
 
 impl Batch {
-    async fn open(mut client: common::Client) -> Batch {
+    pub(crate) async fn open(mut client: common::Client) -> Batch {
         let (requests, queue) = mpsc::channel(1);
         let answers = client.batch(ReceiverStream::new(queue)).await.unwrap();
         Batch {
@@ -402,7 +402,7 @@ impl Batch {
         }
     }
 
-    async fn send(&self, operations: Vec<Operation>) {
+    pub(crate) async fn send(&self, operations: Vec<Operation>) {
         self.requests.send(BatchRequest { operations }).await.unwrap();
     }
 }

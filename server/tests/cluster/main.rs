@@ -10,6 +10,7 @@ mod wal_support;
 
 mod client_calls;
 mod client_frames;
+mod client_memory;
 mod client_streams;
 mod commands;
 #[cfg(feature = "faults")]
