@@ -211,7 +211,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
             return Ok(None);
         }
         let all_calls = &self.service.handler.memory.calls;
-        let share = self.own_calls.try_take(1).or_else(|| all_calls.try_take(1));
+        let share = all_calls.try_take(1).or_else(|| self.own_calls.try_take(1));
         share
             .map(Some)
             .ok_or_else(|| exhausted("the clients of this node have too many open calls"))

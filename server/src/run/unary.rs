@@ -141,13 +141,16 @@ impl UnaryCalls {
         deadline: Option<Instant>,
         reply: SendResponse<Outgoing>,
     ) {
-        let service = &self.service;
-        let admitted = service.memory.admit_request(message.len());
-        let begun = admitted
-            .and_then(|share| Ok((framing::decode::<C>(message)?, share)))
-            .map_err(|error| service.refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX))
-            .and_then(|(request, share)| Ok((service.begin(request)?, share)));
-        let ((request, call), share) = match begun {
+        let refuse = |error| {
+            self.service
+                .refuse_undecoded(Some(C::OPERATION), error, REQUEST_BYTES_MAX)
+        };
+        let share = match self.service.memory.admit_request(message.len()) {
+            Ok(share) => share,
+            Err(error) => return send(reply, Err(refuse(error))),
+        };
+        let decoded = framing::decode::<C>(message).map_err(refuse);
+        let (request, call) = match decoded.and_then(|request| self.service.begin(request)) {
             Ok(begun) => begun,
             Err(refused) => return send(reply, Err(refused)),
         };

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use h2::SendStream;
 use h2::client::{ResponseFuture, SendRequest};
+use nix::sys::signal::Signal;
 use prost::Message;
 use proto::metadata;
 use proto::raft::admin_service_client::AdminServiceClient;
@@ -149,7 +150,7 @@ async fn a_batch_stream_with_more_than_the_budget_is_held_back() {
     let cluster = Cluster::start_with(2, "--election-timeout 10s").await;
     let leader = cluster.leader().await;
     let mut batch = Batch::open(cluster.client(leader)).await;
-    // A field of 4 MiB counts for its message, and costs no time in the log.
+    // A put without a key makes the message large, and does not reach the log.
     let message = |id| {
         vec![
             batch_put(id, "k", b"v"),
@@ -157,16 +158,17 @@ async fn a_batch_stream_with_more_than_the_budget_is_held_back() {
         ]
     };
     let follower = cluster.nodes[1 - leader].as_ref().unwrap();
-    follower.signal(nix::sys::signal::Signal::SIGSTOP);
+    follower.signal(Signal::SIGSTOP);
     for id in 0..24 {
         if timeout(Duration::from_secs(1), batch.send(message(id)))
             .await
             .is_err()
         {
-            follower.signal(nix::sys::signal::Signal::SIGCONT);
+            follower.signal(Signal::SIGCONT);
             batch.send(message(id)).await;
         }
     }
+    follower.signal(Signal::SIGCONT);
     let found = results(&mut batch.answers, 48).await;
     assert!(found[..24].iter().all(|result| result.done), "{found:?}");
 }
@@ -206,7 +208,10 @@ async fn unread_watches_of_all_connections_share_one_budget_that_stalled_ones_lo
             unread.push(send(&http, "Watch", &from_the_start()).await);
         }
     }
-    client(port).get(timed(get("absent"))).await.unwrap();
+    timeout(WAIT_LIMIT, client(port).get(get("absent")))
+        .await
+        .unwrap()
+        .unwrap();
     let mut watch = client(port).watch(from_the_start()).await.unwrap().into_inner();
     let news = timeout(WAIT_LIMIT, watch.message()).await.unwrap();
     assert_eq!(news.unwrap().unwrap().events.len(), 1);
