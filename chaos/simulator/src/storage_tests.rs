@@ -12,6 +12,7 @@ use proto::raft::{DeleteRequest, PutRequest};
 use rand::RngExt;
 use record::sample_log::SampleLog;
 use record::{EventKind, Nanos};
+use server::disk::Disk as _;
 use server::faults::SECTOR_BYTES;
 use server::wal::frame::FrameHeader;
 
@@ -187,6 +188,13 @@ fn put(key: usize, bytes: usize) -> Request {
     })
 }
 
+fn delete(key: usize) -> Request {
+    Request::Delete(DeleteRequest {
+        key: format!("own{key}"),
+        ..DeleteRequest::default()
+    })
+}
+
 /// A cluster after its load and one more put, whose first node is down.
 fn idle(nodes: usize, seed: u64) -> (Plan, Simulation) {
     let plan = Plan {
@@ -212,10 +220,7 @@ fn a_single_node_that_refuses_to_start_has_changed_nothing() {
             image
         });
         simulation.boot_on(0, damaged);
-        let machine = &simulation.world.machines[0];
-        match machine.node {
-            // A snapshot has the entries of the frame.
-            Some(_) if machine.durable.end_before_damage.index == 0 => Ok(()),
+        match simulation.world.machines[0].node {
             Some(_) => Err("it has started without a committed entry".to_owned()),
             None if simulation.image(0) == before => Ok(()),
             None => Err("it has refused to start after changing its files".to_owned()),
@@ -327,12 +332,6 @@ fn deletes_free_a_disk_that_the_data_has_filled() {
         if !(40..1000).contains(&stored) {
             return Err(format!("{stored} values were stored"));
         }
-        let delete = |key| {
-            Request::Delete(DeleteRequest {
-                key: format!("own{key}"),
-                ..DeleteRequest::default()
-            })
-        };
         if !(0..stored).all(|key| simulation.accepts(|| delete(key))) {
             return Err("deletes are refused for good".to_owned());
         }
@@ -340,5 +339,29 @@ fn deletes_free_a_disk_that_the_data_has_filled() {
             return Err("puts are refused after the deletes".to_owned());
         }
         simulation.passes(&plan)
+    });
+}
+
+#[test]
+fn deletes_are_committed_after_other_files_have_taken_the_room_of_all_snapshots() {
+    with_seeds(2, |seed| {
+        let plan = Plan {
+            segments: 100,
+            value_bytes: 50,
+            duration: Duration::from_secs(1),
+            ..USUAL
+        };
+        let mut simulation = start(&plan, seed);
+        assert!((0..1500).all(|key| simulation.accepts(|| put(key, 3000))));
+        for machine in &simulation.world.machines {
+            let free = machine.disk.free_bytes("".as_ref()).unwrap();
+            let other = machine.disk.create("other".as_ref()).unwrap();
+            other.allocate(free - 7 * SEGMENT_BYTES).unwrap();
+        }
+        // It takes more than two segments of deletes until a snapshot fits.
+        match (0..1500).find(|key| !simulation.accepts(|| delete(*key))) {
+            Some(key) => Err(format!("delete {key} is refused for good")),
+            None => simulation.passes(&plan),
+        }
     });
 }

@@ -255,11 +255,7 @@ impl Stream {
             let is_free = contents.is_empty() || contents.is_small() && self.ready.len() < OWN_OPERATIONS_MAX;
             let leaves_at_once = self.ready.is_empty() && self.backlog.is_empty() && self.backlog.has_room();
             if !is_free && !leaves_at_once {
-                hold = Some(
-                    self.backlog
-                        .hold(&contents)
-                        .ok_or_else(|| failure_status(Failure::Overloaded))?,
-                );
+                hold = Some(self.backlog.hold_result(&answer.value).map_err(failure_status)?);
             }
             result(id, operation.kind, answer.value)
         });

@@ -118,7 +118,7 @@ pub fn failure_status(failure: Failure) -> Status {
         }
         Failure::Interrupted => with_metadata(
             Status::unavailable(
-                "this node stopped during the request; it may have happened, or may still happen",
+                "this node stopped during the request, or had no memory for its result; it may have happened, or may still happen",
             ),
             metadata::OUTCOME,
             metadata::UNKNOWN,

@@ -255,7 +255,7 @@ pub enum Failure {
         /// The term of this node.
         term: Term,
     },
-    /// Unknown: the node stopped before it reported the outcome.
+    /// Unknown: the node stopped before it reported the outcome, or had no memory for the result.
     Interrupted,
     /// The deadline has passed. The outcome is unknown if execution had begun.
     DeadlineExceeded {

@@ -99,10 +99,10 @@ impl Core {
         self.is_quarantined
     }
 
-    /// The last committed entry on this node's disk, for [`Core::restore_commit`]. `None` while the term is not on disk, and during a
+    /// The last committed entry in the log on disk, for [`Core::restore_commit`]. `None` while the term is not on disk, and during a
     /// recovery: the earlier record may be the only evidence of the loss.
     pub(crate) fn committed(&self) -> Option<Committed> {
-        let index = self.log.commit().min(self.log.durable());
+        let index = self.log.commit().min(self.log.written());
         let term = self.log.term_at(index)?;
         (index > 0 && self.hard_state_is_durable() && self.recovering_until.is_none()).then_some(Committed {
             last: Position { term, index },

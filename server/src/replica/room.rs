@@ -30,13 +30,12 @@ impl<W: RequestIds> Replica<W> {
         let unapplied = self.unapplied_bytes_if_tight().unwrap_or(0);
         let segments_max = disk.segments_max(state_bytes + unapplied, limit.saturating_mul(LOG_LIMIT_FACTOR));
         // No snapshot frees uncommitted entries, and committing them may take an election, for which the log must be written.
-        let waits_in_vain = self.core.disk_is_stalled() && disk.log.bytes_up_to(self.store.applied()) == 0;
-        let snapshot_is_too_large =
+        let frees_nothing = disk.log.bytes_up_to(self.store.applied()) == 0;
+        // If other files have taken the room of the snapshot, deletes may make it fit again. A leader then accepts nothing else.
+        let does_not_fit =
             self.snapshots.taking.is_none() && disk.snapshot_room().is_some_and(|room| room < state_bytes);
-        // If other files have taken the room of the snapshot, a leader accepts only deletes, and they may make it fit again.
-        let awaits_deletes = self.core.role() == RoleKind::Leader
-            && self.store.applied() == self.core.last().index
-            && snapshot_is_too_large;
+        let waits_in_vain = self.core.disk_is_stalled() && (frees_nothing || does_not_fit);
+        let awaits_deletes = does_not_fit && self.core.role() == RoleKind::Leader && unapplied == 0;
         if disk.is_full && (waits_in_vain || awaits_deletes) {
             segments_max.max(disk.log.removable_at.len() as u64 + 2)
         } else {
@@ -56,10 +55,13 @@ impl<W: RequestIds> Replica<W> {
     }
 
     /// The bytes by which further proposals may enlarge the state. `None` if the disk sets them no limit.
-    pub(super) fn room_for_proposals(&self) -> Option<u64> {
+    pub(super) fn room_for_proposals(&mut self) -> Option<u64> {
+        let pending = self.store.applied() + 1..=self.core.last().index;
+        self.reply_bytes.retain(|(index, _)| pending.contains(index));
+        let replies: u64 = self.reply_bytes.iter().map(|(_, bytes)| bytes).sum();
         let growth = self.snapshots.disk.growth_max(self.store.snapshot_bytes())?;
         let unapplied = self.unapplied_bytes_if_tight()?;
-        (self.core.role() == RoleKind::Leader).then(|| growth.saturating_sub(unapplied))
+        (self.core.role() == RoleKind::Leader).then(|| growth.saturating_sub(unapplied + replies))
     }
 
     /// The bytes of the entries that may still add to the state, unless the disk has ample room.
@@ -78,21 +80,31 @@ impl<W: RequestIds> Replica<W> {
         let Some(room) = room else {
             return self.core.propose(payload);
         };
-        match room.checked_sub(payload.len() as u64) {
-            Some(left) if !self.is_out_of_space() => {
-                self.core.propose_unless(false, payload).inspect(|_| *room = left)
+        let command = Command::decode(payload.clone()).unwrap_or_default();
+        let reply_bytes = match &command.kind {
+            Some(Kind::Delete(_) | Kind::CloseSession(_)) if self.store.snapshot_bytes() > 0 => {
+                return self.core.propose_unless(self.snapshots.disk.is_full, payload);
             }
-            _ if shrinks_state(&payload) && self.store.snapshot_bytes() > 0 => {
-                self.core.propose_unless(self.snapshots.disk.is_full, payload)
-            }
-            _ if self.is_out_of_space() => Err(Refused::Unfit),
-            // The writes in flight may turn out to replace values, and then there is room again.
-            _ => Err(Refused::Overloaded),
+            // A session keeps the value that has prevented a swap.
+            Some(Kind::CompareAndSwap(swap)) if command.stamp.is_some() => self
+                .store
+                .get(&swap.key)
+                .value
+                .map_or(0, |value| value.len() as u64),
+            _ => 0,
+        };
+        if self.is_out_of_space() {
+            return Err(Refused::Unfit);
         }
+        // The writes in flight may turn out to replace values, and then there is room again.
+        let left = room
+            .checked_sub(payload.len() as u64 + reply_bytes)
+            .ok_or(Refused::Overloaded)?;
+        let position = self.core.propose(payload)?;
+        *room = left;
+        if reply_bytes > 0 {
+            self.reply_bytes.push((position.index, reply_bytes));
+        }
+        Ok(position)
     }
-}
-
-fn shrinks_state(payload: &Bytes) -> bool {
-    let kind = Command::decode(payload.clone()).map(|command| command.kind);
-    matches!(kind, Ok(Some(Kind::Delete(_) | Kind::CloseSession(_))))
 }

@@ -438,6 +438,52 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
 }
 
 #[test]
+fn swaps_in_sessions_need_room_for_the_values_that_they_may_return() {
+    let mut cluster = Cluster::new(1);
+    let encoded = |kind, stamp| {
+        Command {
+            kind: Some(kind),
+            stamp,
+            ..Command::default()
+        }
+        .encode_to_vec()
+        .into()
+    };
+    let put = Kind::Put(Put {
+        key: String::new(),
+        value: vec![1; 10_000].into(),
+    });
+    cluster.nodes[0].replica.write(|| encoded(put, None), None, "put");
+    cluster.settle();
+    let replica = &mut cluster.nodes[0].replica;
+    // Half of the free space holds the value, and two copies of it.
+    let measured = Some(Measured {
+        free_bytes: 70_000,
+        segments: 2,
+        spares: 0,
+    });
+    replica.set_log_space(
+        LogSpace {
+            segment_bytes: 1000,
+            removable_at: Vec::new(),
+            measured,
+        },
+        false,
+    );
+    cluster.nodes[0].disk_hangs = true;
+    for who in ["first", "second", "third"] {
+        let swap = || encoded(Kind::CompareAndSwap(Default::default()), Some(Default::default()));
+        cluster.nodes[0].replica.write(swap, None, who);
+        cluster.settle();
+        cluster.advance(10);
+    }
+    assert_eq!(
+        cluster.nodes[0].answers[1..],
+        [("third", "Overloaded".to_owned())]
+    );
+}
+
+#[test]
 fn the_replica_has_no_forbidden_dependencies() {
     let forbidden = [
         "tokio",

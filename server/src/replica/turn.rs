@@ -55,6 +55,8 @@ pub struct Replica<W: RequestIds> {
     pub(super) batcher: ProposalBatcher<Proposal<W::Write>>,
     /// Buffer for proposals on their way to the core, kept for its memory.
     pub(super) due: Vec<Proposal<W::Write>>,
+    /// On a tight disk: the unapplied entries whose replies may add values to a session, with the size of these.
+    pub(super) reply_bytes: Vec<(Index, u64)>,
     pub(super) writes: Writes<W::Write>,
     pub(super) reads: Reads<W::Read>,
     /// Reads of this turn; they share one token.
@@ -92,6 +94,7 @@ impl<W: RequestIds> Replica<W> {
             effects: Effects::default(),
             batcher: ProposalBatcher::default(),
             due: Vec::new(),
+            reply_bytes: Vec::new(),
             writes: Writes::default(),
             reads: Reads::default(),
             reads_new: Vec::new(),

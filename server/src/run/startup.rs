@@ -95,7 +95,7 @@ impl Startup<'_> {
             .as_ref()
             .map(|stored| stored.meta.clone())
             .unwrap_or_default();
-        let dropped = committed.filter(|committed| !log.accounts_for(*committed, snapshot.last));
+        let dropped = committed.filter(|committed| !log.accounts_for(*committed));
         if let Some(committed) = dropped {
             let incomplete = log.note_dropped_writes();
             report_dropped_writes(self.home, committed, &log, incomplete.as_ref())?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::error::{Corruption, WalError};
+use super::error::WalError;
 use super::frame::{FrameBuffer, FramePosition, Lsn};
 use super::options::WalOptions;
 use super::prepare::Preparer;
@@ -121,6 +121,11 @@ impl Wal {
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
         let gap = scan.gap_after(snapshot, dir);
+        let lost = if scan.has_dropped_writes {
+            Some(Position::UNKNOWN_LOSS)
+        } else {
+            gap.as_ref().map(|_| scan.shape.end())
+        };
         let Scan {
             mut recovered,
             mut info,
@@ -156,19 +161,19 @@ impl Wal {
             _lock: lock,
         };
         wal.report_segments();
-        wal.continue_after(snapshot, gap, &mut recovered, &mut info)?;
+        info.damage = gap.or(info.damage);
+        wal.continue_after(snapshot, lost, &mut recovered)?;
         recovered.suspect = wal.shape.suspect();
         Ok((wal, recovered, info))
     }
 
-    /// Continues the log from the newest snapshot, and empties the log if it does not contain the snapshot's last entry. If the log
-    /// starts after the snapshot, a later snapshot is lost, and with it entries that this node acknowledged.
+    /// Continues the log from the newest snapshot, and empties the log if it does not contain the snapshot's last entry. That removes
+    /// the evidence of a loss, so the same frame records up to where acknowledged entries are `lost`.
     fn continue_after(
         &mut self,
         snapshot: Position,
-        gap: Option<Corruption>,
+        lost: Option<Position>,
         recovered: &mut Recovered,
-        info: &mut RecoveryInfo,
     ) -> Result<(), WalError> {
         let known = match snapshot.index.checked_sub(recovered.base.index) {
             Some(0) => Some(recovered.base.term),
@@ -178,11 +183,9 @@ impl Wal {
         if known == Some(snapshot.term) || held_out!(H23) && self.shape.end().index < snapshot.index {
             return Ok(());
         }
-        if let Some(damage) = gap {
-            let lost = self.shape.end();
+        if let Some(lost) = lost {
             self.shape.set_suspect(lost);
             self.frame.push_suspect(lost);
-            info.damage = Some(damage);
         }
         // The node may have installed the snapshot before it wrote that snapshot's term. It cannot have voted in that
         // term, as it would have written that first.

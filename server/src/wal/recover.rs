@@ -65,8 +65,8 @@ pub(super) struct Scan {
     /// Segments of an abandoned log.
     pub(super) obsolete: Vec<PathBuf>,
     pub(super) ranges_to_zero: Vec<ZeroOut>,
-    /// Evidence from outside the log shows that these ranges had been synced.
-    pub(super) cut_was_synced: bool,
+    /// Evidence from outside the log shows that the disk has dropped synced writes.
+    pub(super) has_dropped_writes: bool,
     /// The plan for damage that the node can recover from.
     pub(super) rebuild: Option<Rebuild>,
 }
@@ -193,7 +193,7 @@ impl Scan {
             unfinished: Vec::new(),
             obsolete: Vec::new(),
             ranges_to_zero: Vec::new(),
-            cut_was_synced: false,
+            has_dropped_writes: false,
             rebuild: None,
         }
     }
@@ -240,7 +240,7 @@ impl Scan {
             let len = usize::try_from(cut.to - cut.from).expect("a part of a file read into memory");
             let data = read_up_to(&*segment.file, cut.from, len)
                 .map_err(|source| WalError::io("read", &segment.path, source))?;
-            keep_cut(disk, dir, self.lsn_next, &data, self.cut_was_synced)?;
+            keep_cut(disk, dir, self.lsn_next, &data, self.has_dropped_writes)?;
             segment
                 .file
                 .write_all_at(&vec![0; len], cut.from)

@@ -70,23 +70,23 @@ impl UnopenedLog {
         })
     }
 
-    /// Whether the log and the snapshot that ends at `snapshot` have the entry and the term of a commit index, or damage of a known
-    /// extent explains their absence. If not, the disk has dropped synced writes, and nothing tells how many.
-    pub(crate) fn accounts_for(&self, Committed { last, known_in }: Committed, snapshot: Position) -> bool {
+    /// Whether the log has the entry and the term of a commit index, or damage of a known extent explains their absence. If not, the disk
+    /// has dropped synced writes, and nothing tells how many. That also holds if a snapshot has the entry.
+    pub(crate) fn accounts_for(&self, Committed { last, known_in }: Committed) -> bool {
         let base = self.scan.as_ref().map_or(0, |scan| scan.recovered.base.index);
         // If no snapshot reaches the base, opening the log reports that as damage.
-        let has_entry = last.index <= base.max(snapshot.index)
+        let has_entry = last.index <= base
             || self
                 .entries()
                 .get((last.index - base - 1) as usize)
                 .is_some_and(|entry| entry.term == last.term);
-        (has_entry || self.suspect() >= Some(last)) && self.term().max(snapshot.term) >= known_in
+        (has_entry || self.suspect() >= Some(last)) && self.term() >= known_in
     }
 
     /// Takes note that the disk has dropped synced writes. An incomplete last frame, which is returned, is then no torn write.
     pub(crate) fn note_dropped_writes(&mut self) -> Option<Cut> {
         let scan = self.scan.as_mut()?;
-        scan.cut_was_synced = true;
+        scan.has_dropped_writes = true;
         scan.info.cut.take()
     }
 

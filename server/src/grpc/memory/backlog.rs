@@ -27,7 +27,7 @@ pub(crate) struct Backlog {
     unsent: Arc<Budget>,
     /// Shorter messages are not counted. A unary call has only one, but a stream can stall on them while its results pile up.
     counted_bytes_min: usize,
-    /// The bytes of large messages that were sent in the current period. Having sent everything counts as enough.
+    /// The counted bytes that were sent in the current period. Having sent everything counts as enough.
     progress: AtomicUsize,
     /// Each [`Hold`] of this backlog has a reference.
     holds: Arc<()>,
@@ -98,9 +98,7 @@ impl Backlog {
             return result;
         }
         let answer = result?;
-        let _hold = self
-            .hold(&Contents::of_result(&answer.value))
-            .ok_or(Failure::Overloaded)?;
+        let _hold = self.hold_result(&answer.value)?;
         tokio::select! {
             biased;
             () = self.until_room() => Ok(answer),
@@ -111,6 +109,14 @@ impl Backlog {
     /// Counts a result that has to wait. `None` if too many wait on this node.
     pub(crate) fn hold(&self, contents: &Contents<'_>) -> Option<Hold> {
         self.memory.results.hold(contents, &self.holds)
+    }
+
+    /// The same for the result of a call. A compare-and-swap has been executed, and its session remembers that, so it is not refused.
+    pub(crate) fn hold_result(&self, result: &ResultValue) -> Result<Hold, Failure> {
+        self.hold(&Contents::of_result(result)).ok_or(match result {
+            ResultValue::Applied(_) => Failure::Interrupted,
+            ResultValue::Found(_) => Failure::Overloaded,
+        })
     }
 
     /// The same for the results that this many operations of a batch will have, without their values.
@@ -187,9 +193,7 @@ impl Buf for Outgoing {
 
     fn advance(&mut self, bytes: usize) {
         self.rest.advance(bytes);
-        if let Some(counted) = &self.counted
-            && counted.bytes > SMALL_BYTES_MAX
-        {
+        if let Some(counted) = &self.counted {
             counted.backlog.progress.fetch_add(bytes, Relaxed);
         }
     }
@@ -224,6 +228,22 @@ mod tests {
 
     use super::super::UNSENT_BYTES_MAX;
     use super::*;
+
+    #[test]
+    fn an_executed_swap_whose_result_finds_no_room_has_an_unknown_outcome() {
+        use crate::kv::{Applied, Reply, Versioned};
+
+        let backlog = Backlog::of_unary_calls(&Arc::default());
+        let found = Versioned {
+            value: Some(vec![0; 257 << 20].into()),
+            index: 1,
+        };
+        let swap = ResultValue::Applied(Applied {
+            index: 2,
+            reply: Reply::NotSwapped(found),
+        });
+        assert_eq!(backlog.hold_result(&swap).err(), Some(Failure::Interrupted));
+    }
 
     /// Starts tasks that each encode a response of 1 MiB.
     fn respond(backlog: &Arc<Backlog>, count: usize) -> mpsc::UnboundedReceiver<Outgoing> {

@@ -27,7 +27,7 @@ pub(crate) struct Contents<'a> {
 }
 
 impl<'a> Contents<'a> {
-    /// Only a result that has changed no key has contents, so it can still be refused.
+    /// Only a result that has changed no key has contents.
     pub(crate) fn of_result(result: &'a ResultValue) -> Contents<'a> {
         let mut contents = Contents::default();
         match result {

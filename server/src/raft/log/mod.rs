@@ -35,6 +35,8 @@ pub(super) struct Log {
     truncated_from: Option<Index>,
     /// Last index on this node's disk that no pending request overwrites.
     durable: Index,
+    /// Like `durable`, but without what only a snapshot has made durable so far.
+    written: Index,
     /// Pending disk requests and what each makes durable.
     in_flight: VecDeque<InFlightWrite>,
 }
@@ -93,6 +95,7 @@ impl Log {
             reset: None,
             truncated_from: None,
             durable: end.index,
+            written: end.index,
             in_flight: VecDeque::new(),
         };
         log.configurations = snapshot
@@ -123,6 +126,11 @@ impl Log {
 
     pub(super) fn durable(&self) -> Index {
         self.durable
+    }
+
+    /// The last index that the log on disk has reached, even without the snapshot.
+    pub(super) fn written(&self) -> Index {
+        self.written.min(self.durable)
     }
 
     /// The newest configuration and its index, committed or not: it takes effect when it is appended (§6 of the Raft paper).
@@ -303,7 +311,7 @@ impl Log {
         (self.commit, self.applying) = (last.index, last.index);
         (self.submitted, self.durable) = (last.index, last.index);
         self.truncated_from = None;
-        self.reset = Some(last);
+        (self.reset, self.written) = (Some(last), 0);
     }
 
     /// Whether there is anything to write.
@@ -347,8 +355,9 @@ impl Log {
             .filter_map(|io| io.truncated_from)
             .chain(self.truncated_from);
         let cut = cuts.min().map_or(Index::MAX, |from| from - 1);
+        self.written = done.last.min(cut).min(self.last().index);
         // At least `base`: the snapshot that ends there is durable.
-        self.durable = done.last.min(cut).min(self.last().index).max(self.base.index);
+        self.durable = self.written.max(self.base.index);
     }
 
     /// Size of the entries `from..=to`.

@@ -246,6 +246,21 @@ fn a_node_that_has_its_committed_entries_has_nothing_to_verify() {
 }
 
 #[test]
+fn a_commit_index_is_not_recorded_while_only_a_snapshot_has_it() {
+    let mut core = node();
+    let snapshot = SnapshotMeta {
+        last: at(3, 50),
+        configuration: None,
+    };
+    assert_eq!(core.install(id(1), 3, snapshot), Ok(true));
+    let mut output = Output::default();
+    core.poll(&mut output);
+    assert_eq!(core.committed(), None);
+    core.durable(output.io.unwrap().seq);
+    assert_eq!(core.committed().unwrap().last, at(3, 50));
+}
+
+#[test]
 fn a_node_that_has_lost_a_term_gives_no_second_vote_in_it() {
     let mut core = restarted();
     core.restore_commit(Committed {

@@ -123,7 +123,7 @@ fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
         log.unwrap_or_default(),
         evidence::read_committed(dir).map(|known| known.last),
     );
-    if let Some(committed) = committed.filter(|committed| committed.index > end.index) {
+    if let Some(committed) = committed {
         log.compare_with_commit(committed);
     }
     let mut state = replay(snapshot, &log, damaged.collect())?;
