@@ -26,6 +26,7 @@ mod hunt;
 pub mod index;
 mod lanes;
 mod manual;
+mod periods;
 pub mod record;
 #[cfg(test)]
 mod tests;
@@ -58,8 +59,10 @@ pub mod internal {
     pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
     pub use crate::hunt::verdict::judge as judge_hunt;
     pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
-    pub use crate::view::logs::{with_logs, write_timed_logs};
+    pub use crate::periods::{FindingPeriods, PeriodKind};
+    pub use crate::view::logs::write_timed_logs;
     pub use crate::view::transactions::proof_lines;
+    pub use crate::view::with_evidence;
 }
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};

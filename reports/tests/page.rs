@@ -202,7 +202,9 @@ fn rendering_is_deterministic() {
 fn the_page_of_a_long_run_is_small() {
     let page = render(&ten_minutes());
     assert!(page.len() < 1_500_000, "{} bytes", page.len());
-    assert!(page.contains("110 rarer errors"), "omitted rows are counted");
+    // Two operations have the same 80 errors.
+    assert_eq!(page.matches("unavailable: node 79").count(), 1);
+    assert!(page.contains("30 rarer errors"), "omitted rows are counted");
     check_drawings(&page);
 }
 

@@ -115,7 +115,8 @@ fn every_output_has_the_proof_of_a_violation_and_of_an_allowed_anomaly() {
             !page.contains("class=\"witness\""),
             "the proof replaces the witness"
         );
-        assert!(page.find("id=\"transactions\"") < page.find("id=\"explanation\""));
+        assert!(page.find("id=\"transactions\"") < page.find("id=\"charts\""));
+        assert!(page.contains(r#""finding-moment" data-a="2004000""#));
         assert_eq!(page.contains("b: T2 → committed"), !is_allowed);
     }
 }

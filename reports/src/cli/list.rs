@@ -203,7 +203,7 @@ fn latencies(load: &Load) -> Option<&Percentiles> {
     total.response.as_ref().or(total.service.as_ref())
 }
 
-/// The target in the configuration, or else the store of a store file, the only endpoint, or the number of nodes.
+/// The target in the configuration, or else the store, the only endpoint, or the number of nodes.
 fn target(manifest: &Manifest) -> Option<String> {
     if let Some(target) = manifest
         .configuration

@@ -9,6 +9,8 @@ use record::{Load, Machine, Manifest, Run};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::view::has_store_file;
+
 /// Relative difference in memory that a different kernel command line can explain.
 const MEMORY_TOLERANCE: f64 = 0.05;
 
@@ -163,6 +165,15 @@ fn manifests(differences: &mut Differences, base: &Manifest, new: &Manifest) {
     }
     differences.compare(true, "nodes", base.nodes.len(), new.nodes.len());
     differences.compare(true, "generator version", &base.tool_version, &new.tool_version);
+    // The store of a user's file is among the settings.
+    let built_in = |manifest: &Manifest| {
+        manifest
+            .store()
+            .filter(|_| !has_store_file(&manifest.configuration))
+    };
+    if let Some((base, new)) = built_in(base).zip(built_in(new)) {
+        differences.compare(false, "store", base, new);
+    }
     differences.compare(false, "seed", base.seed, new.seed);
     let addresses = |manifest: &Manifest| {
         let nodes = manifest.nodes.iter();
@@ -328,6 +339,10 @@ fn name(path: &str) -> &str {
 fn settings(configuration: &Value) -> BTreeMap<String, &Value> {
     let mut all = BTreeMap::new();
     leaves(configuration, String::new(), &mut all);
+    // `cluster.target` names a built-in store. Its version is no setting, and older records lack it.
+    if !has_store_file(configuration) {
+        all.retain(|path, _| !path.starts_with("cluster.store."));
+    }
     all
 }
 

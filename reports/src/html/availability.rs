@@ -8,13 +8,20 @@ use record::{FaultWindow, Load, Nanos, format};
 
 use super::axis::TimeAxis;
 use super::chart::{self, Column::Number, Figure, Spanned, Table};
+use super::finding_lane;
 use super::rows::{BAR, ROW, TOP, row_name};
+use crate::periods::Period;
 
 /// Maximum number of gaps, the longest ones.
 const GAPS_MAX: usize = 1000;
 
-/// The gaps of a load; `None` without writes or recorded gaps.
-pub(super) fn figure(load: &Load, faults: &[FaultWindow], time: &TimeAxis) -> Option<Figure> {
+/// The gaps of a load; `None` without writes or recorded gaps. `lost` are the periods in which lost writes were acknowledged.
+pub(super) fn figure(
+    load: &Load,
+    faults: &[FaultWindow],
+    lost: &[Period],
+    time: &TimeAxis,
+) -> Option<Figure> {
     let wrote = load.longest_write_gap.is_some() || !load.write_gaps.is_empty();
     // Older records only have the longest gap.
     let gaps_known = !load.write_gaps.is_empty()
@@ -49,13 +56,17 @@ pub(super) fn figure(load: &Load, faults: &[FaultWindow], time: &TimeAxis) -> Op
         heading: "Availability",
         summary: summary(load),
         legend: html! {
-            div.legend { (chart::key("served", "writes acknowledged")) (chart::key("gap", "none for 0.1 s or longer")) }
+            div.legend {
+                (chart::key("served", "writes acknowledged")) (chart::key("gap", "none for 0.1 s or longer"))
+                @if !lost.is_empty() { (chart::key("lost-later", "acknowledged, but some or all lost later")) }
+            }
         },
         plot: (TOP, TOP + ROW),
         frame: row_name("writes", top),
         content: html! {
             (chart::fault_bands(faults, time, TOP, ROW))
             (bar("served", start, end.max(start)))
+            (finding_lane::bars("lost-later", lost, time, top, BAR))
             @for (from, length) in &gaps { (bar("gap", *from, from.saturating_add(*length))) }
         },
         how_to_read: html! {

@@ -11,6 +11,7 @@ use super::chart::{
     Column::{Number, Text},
 };
 use super::curve::{self, Line};
+use super::notes::{self, Note};
 use super::{shell, tables};
 use crate::compare::{
     Change, CheckComparison, Comparison, ComparisonVerdict, Difference, MetricComparison, Tally,
@@ -76,9 +77,6 @@ pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
     comparison_page(compared, &compared.headline(), &notes)
 }
 
-/// A note of a comparison: the name of the run with which it begins, if it is about one, and the rest of it.
-pub(crate) type Note<'a> = (Option<&'a str>, &'a str);
-
 /// Splits the name of a run off a note, for [`render_comparison`], which has only the note's text.
 fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
     let runs = compared
@@ -113,7 +111,7 @@ pub(crate) fn comparison_page(
             h1 { (names(&compared.new)) " vs. " (names(&compared.base)) }
         }
         (super::banner_of(class, icon, word, reason))
-        @if compared.comparison.is_some() { (super::caveats(&merged_notes(notes))) }
+        @if compared.comparison.is_some() { (notes::section(notes::CAVEATS, notes)) }
         @if let Some(comparison) = compared.comparison.as_ref().filter(|comparison| !comparison.metrics.is_empty()) {
             (metrics(comparison, compared.noise))
             (curves(compared).unwrap_or_default())
@@ -189,25 +187,6 @@ fn sentence(text: &str) -> String {
     letters
         .next()
         .map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
-}
-
-/// Merges notes that are the same for several runs.
-fn merged_notes(notes: &[Note<'_>]) -> Vec<String> {
-    let mut merged: Vec<(Vec<&str>, &str)> = Vec::new();
-    for &(about, rest) in notes {
-        match merged
-            .iter_mut()
-            .find(|(runs, text)| *text == rest && !runs.is_empty())
-        {
-            Some((runs, _)) => runs.extend(about),
-            None => merged.push((about.into_iter().collect(), rest)),
-        }
-    }
-    let sentence = |(runs, rest): (Vec<&str>, &str)| match runs.as_slice() {
-        [] | [_] => format!("{}{rest}", runs.concat()),
-        [first, others @ ..] => format!("{first} and {}{rest}", format::count(others.len(), "other")),
-    };
-    merged.into_iter().map(sentence).collect()
 }
 
 fn performance(comparison: &Comparison) -> (&'static str, &'static str, &'static str, String) {

@@ -8,7 +8,7 @@ use record::{FaultWindow, Nanos, Phase, Timeline, format};
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{self, Column, FaultSpan, Figure, Spanned, Table};
 use super::record_files::RecordFiles;
-use super::rows::{BAR, ROW, TOP, row_name, text_width};
+use super::rows::{BAR, ROW, TOP, place_label, row_name, text_width};
 use crate::lanes::fault_rows;
 
 /// Maximum number of rows in the data table.
@@ -131,51 +131,6 @@ fn fault_bar(
             }
         }
     }
-}
-
-struct Label<'a> {
-    text: &'a str,
-    x: f64,
-    anchor: &'static str,
-    class: &'static str,
-}
-
-/// Places the label inside the bar if it fits, or else after or before it. Falls back to the short text, then to none.
-fn place_label<'a>(
-    long: &'a str,
-    short: &'a str,
-    start: f64,
-    end: f64,
-    room_before: f64,
-    room_behind: f64,
-) -> Option<Label<'a>> {
-    [long, short].into_iter().find_map(|text| {
-        let needed = text_width(text) + 8.0;
-        if needed < end - start {
-            Some(Label {
-                text,
-                x: start + 4.0,
-                anchor: "start",
-                class: "on-bar",
-            })
-        } else if needed < room_behind {
-            Some(Label {
-                text,
-                x: end + 4.0,
-                anchor: "start",
-                class: "beside",
-            })
-        } else if needed < room_before {
-            Some(Label {
-                text,
-                x: start - 4.0,
-                anchor: "end",
-                class: "beside",
-            })
-        } else {
-            None
-        }
-    })
 }
 
 fn phases(phases: &[Phase], time: &TimeAxis, top: f64) -> Markup {

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use record::{Nanos, format};
 
+use super::fold;
 use crate::view::Course;
 use crate::view::course::Step;
-use crate::view::logs::{Excerpt, time_text};
+use crate::view::logs::{Excerpt, LogLine, time_text};
 
 /// What was seen at one time.
 #[derive(Default)]
@@ -20,15 +21,18 @@ struct Row<'a> {
 pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Markup {
     let resolution = logs.iter().filter_map(|log| log.resolution).max();
     let course = course.filter(|_| resolution.is_some());
-    let has_lines = |log: &&Excerpt| log.lines.as_ref().is_ok_and(|lines| !lines.is_empty());
+    let has_lines = |log: &&Excerpt| log.selection.as_ref().is_ok_and(|shown| !shown.lines.is_empty());
     let untimed = logs
         .iter()
         .filter(has_lines)
         .filter(|log| log.resolution.is_none());
     let untimed: Vec<&str> = untimed.map(|log| log.node.as_str()).collect();
-    html! {
-        section #logs {
-            h2 { @if course.is_some() { "Logs around the proof" } @else { "The end of the logs" } }
+    let title = course.map_or("The end of the logs", |_| "Logs around the proof");
+    fold::section(
+        "logs",
+        title,
+        &format::count(logs.len(), "node"),
+        &html! {
             p.muted {
                 @if let Some(resolution) = resolution {
                     "A line has the time at which it was seen in its log, which was looked at every " (format::duration(resolution))
@@ -53,8 +57,8 @@ pub(super) fn section(logs: &[Excerpt], course: Option<&Course>) -> Markup {
                     }
                 } }
             } }
-        }
-    }
+        },
+    )
 }
 
 fn heading(log: &Excerpt) -> Markup {
@@ -66,8 +70,11 @@ fn heading(log: &Excerpt) -> Markup {
         } @else {
             code { (log.timed_path.as_ref().unwrap_or(&log.path).display()) } " in the run folder"
         }
-        @match &log.lines {
-            Ok(lines) => { @if lines.is_empty() { div { "no lines in this time" } } }
+        @match &log.selection {
+            Ok(shown) => {
+                @if shown.lines.is_empty() { div { "no lines in this time" } }
+                @if shown.left_out > 0 { div { (format::plural(shown.left_out as u64, "line")) " left out" } }
+            }
             Err(error) => { div { "unreadable: " (error) } }
         }
     }
@@ -79,19 +86,27 @@ fn rows<'a>(logs: &[Excerpt], course: Option<&'a Course>) -> BTreeMap<Option<Nan
         rows.entry(Some(step.time)).or_default().steps.push(step);
     }
     for (column, log) in logs.iter().enumerate() {
-        let mut previous = 0;
-        for line in log.lines.iter().flatten() {
-            let left_out = line.number - std::mem::replace(&mut previous, line.number) - 1;
-            rows.entry(line.time)
-                .or_default()
-                .cells
-                .entry(column)
-                .or_default()
-                .push(html! {
-                    @if left_out > 0 { div.muted { "… " (format::plural(left_out, "line")) " left out" } }
-                    div title=(format!("line {}", line.number)) { samp { b { (log.node) } " " (line.text) } }
-                });
+        for line in log.selection.iter().flat_map(|shown| &shown.lines) {
+            let cells = &mut rows.entry(line.time).or_default().cells;
+            cells.entry(column).or_default().push(entry(&log.node, line));
         }
     }
     rows
+}
+
+fn entry(node: &str, line: &LogLine) -> Markup {
+    html! {
+        div title=(format!("line {}", line.number)) {
+            samp { b { (node) } " " @for piece in &line.pieces { @if piece.differs { mark { (piece.text) } } @else { (piece.text) } } }
+            @if line.count > 1 {
+                div.repeats {
+                    (format::plural(line.count as u64, "time"))
+                    @if let Some((first, last)) = line.period.filter(|(first, last)| first != last) {
+                        ", " (time_text(Some(first))) " to " (time_text(Some(last)))
+                    }
+                    @if line.pieces.iter().any(|piece| piece.differs) { "; the marked parts differ" }
+                }
+            }
+        }
+    }
 }

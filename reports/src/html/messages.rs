@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use record::{Messages, PassedMessage, format};
 
 use super::axis::px;
-use super::chart;
+use super::{chart, fold};
 
 /// Maximum number of messages in the diagram.
 const DRAWN_MAX: usize = 150;
@@ -36,9 +36,11 @@ pub(super) fn section(messages: &Messages) -> Option<Markup> {
     };
     let height = TOP + drawn.len() as f64 * ROW + 10.0;
     let earlier = messages.earlier + (all.len() - drawn.len()) as u64;
-    Some(html! {
-        section id="messages" {
-            h2 { "Last messages" }
+    Some(fold::section(
+        "messages",
+        "Last messages",
+        "between the simulated nodes",
+        &html! {
             div.timeline { div.wide { figure {
                 (chart::caption("Between nodes", &summary(drawn, earlier), &html! {}))
                 svg.messages display="none" viewBox=(format!("0 0 {} {}", px(WIDTH), px(height))) role="img"
@@ -53,8 +55,8 @@ pub(super) fn section(messages: &Messages) -> Option<Markup> {
                 }
                 details { summary { "Data" } (table(drawn)) }
             } } }
-        }
-    })
+        },
+    ))
 }
 
 fn summary(drawn: &[PassedMessage], earlier: u64) -> String {

@@ -12,6 +12,8 @@ mod curve;
 mod episodes;
 mod explanation;
 mod fault_lane;
+mod finding_lane;
+mod fold;
 mod gallery;
 mod gaps;
 mod heat;
@@ -24,6 +26,7 @@ mod machine;
 mod messages;
 mod mutants;
 mod node_lane;
+mod notes;
 mod operations;
 mod phases;
 mod png;
@@ -32,27 +35,26 @@ mod record_files;
 mod rows;
 mod shell;
 mod tables;
+mod timeline;
 mod transactions;
 mod verdict;
 mod witness;
 
 use maud::{Markup, html};
-use record::statistic::{self, Output, Point};
-use record::statistics::QUANTILE_SCALE;
-use record::{Anomaly, Check, CheckName, Outcome, Run, RunKind, Timeline, Verdict};
+use record::{
+    Anomaly, Check, CheckName, Manifest, NodeInfo, Outcome, Run, RunKind, Timeline, Verdict, format,
+};
 
-use self::axis::TimeAxis;
-use self::chart::Figure;
+pub(crate) use self::compare::comparison_page;
 pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
-pub(crate) use self::compare::{Note, comparison_page};
 pub use self::gallery::{GalleryJudgement, render_gallery, render_judged_gallery};
 pub use self::hunt::render_hunt;
 pub(crate) use self::hunt::{Links, hunt_page};
 pub(crate) use self::index::index_page;
 pub use self::index::render_index;
-use self::load_charts::Slots;
+pub(crate) use self::notes::Note;
 use self::record_files::RecordFiles;
-use crate::detail::{Detail, Series, Slices};
+use crate::detail::Detail;
 use crate::view::{self, Finding, JudgedRun, Tone, Traffic, VerdictView};
 
 /// The interactive part of a page: one script, concatenated from parts.
@@ -96,7 +98,7 @@ pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> S
         ..Run::default()
     };
     let judged = JudgedRun::new(&run, anomalies);
-    let mut verdict_view = judged.verdict_view();
+    let mut verdict_view = judged.page_verdict_view();
     // The reason of a mere check is the whole sentence of its proof.
     if let Some(leading) = verdict_view
         .leading
@@ -116,7 +118,7 @@ pub fn render_check(name: &str, verdict: &Verdict, anomalies: Vec<Anomaly>) -> S
 }
 
 fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
-    let (run, verdict_view) = (judged.run, judged.verdict_view());
+    let (run, verdict_view) = (judged.run, judged.page_verdict_view());
     let title = format!("{}: {}", verdict_view.headline.word, run.name());
     let content = html! { (navigation) (body(judged, detail, files, &verdict_view)) };
     shell::page(&title, &content, SCRIPT)
@@ -135,31 +137,35 @@ fn body(
     let verdict = run.verdict.as_ref().filter(|verdict| !verdict.checks.is_empty());
     let checks = verdict.map(tables::checks).unwrap_or_default();
     let course = verdict_view.course.as_ref();
-    let is_violation = run
+    let has_failed = run
         .verdict
         .as_ref()
-        .is_some_and(|verdict| verdict.outcome == Outcome::Violation);
+        .is_some_and(|verdict| verdict.outcome >= Outcome::Liveness);
     let notes = [view::notes(run), detail.notes.clone()].concat();
     let proofs = proofs(judged, verdict_view.leading.as_ref(), detail, files, timeline);
-    let evidence = html! {
-        // A site publishes no logs.
-        @if !judged.logs.is_empty() && matches!(files, RecordFiles::Beside) { (logs::section(&judged.logs, course)) }
-        (proofs.others)
-        (last_messages(run).unwrap_or_default())
-    };
+    let numbers = key_numbers(run, traffic.as_ref());
+    // Without a finding, the numbers are the result.
+    let numbers_lead = !has_failed && verdict_view.leading.is_none();
     html! {
         (title(run))
         (verdict::section(verdict_view))
         (proofs.leading)
-        @if is_violation { (evidence) }
+        div.evidence {
+            @if let Some(course) = course { (verdict::events(course)) }
+            // A site publishes no logs.
+            @if !judged.logs.is_empty() && matches!(files, RecordFiles::Beside) { (logs::section(&judged.logs, course)) }
+            (proofs.others)
+            (last_messages(run).unwrap_or_default())
+        }
+        @if !has_failed { (caveats(&notes)) }
+        @if numbers_lead { (numbers) }
+        (timeline::section(judged, detail, files, traffic.as_ref(), timeline))
         (explanation::section(run, traffic.as_ref(), course).unwrap_or_default())
-        @if is_violation { (notes_under("Notes on this run", &notes)) } @else { (caveats(&notes)) }
-        (key_numbers(run, traffic.as_ref()))
-        (charts(run, detail, files, traffic.as_ref(), timeline))
-        @if !is_violation { (evidence) }
-        (checks)
-        (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
+        @if has_failed { (notes::section("Notes on this run", &notes::unnamed(&notes))) }
+        @if !numbers_lead { (numbers) }
         @if !timeline.faults.is_empty() { (tables::faults(&timeline.faults, files)) }
+        (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
+        (checks)
         @if let Some(traffic) = traffic.as_ref().filter(|t| !t.operations.is_empty()) {
             @if let Some(slices) = &detail.latencies { (curve::section(slices).unwrap_or_default()) }
             @if let Some(slices) = &detail.latencies { (phases::section(&timeline.phases, slices).unwrap_or_default()) }
@@ -182,14 +188,35 @@ fn title(run: &Run) -> Markup {
                     None => "Run",
                 }
                 @if let Some(manifest) = &run.manifest {
-                    @if let Some(store) = manifest.store() { " · " (store) }
                     " · " (manifest.started_at) " · " (view::duration(run)) " · seed " (manifest.seed)
                 }
             }
-            h1 { (run.name()) }
+            h1 { (run.name()) @if let Some(store) = run.manifest.as_ref().and_then(store) { " " span.store { "on " (store) } } }
             @if let Some(about) = run.manifest.as_ref().map(|m| &m.about).filter(|a| !a.is_empty()) { p.about { (about) } }
         }
     }
+}
+
+/// What was tested: the store with its version, or else the target, which is all that a load or an older run has recorded.
+fn store(manifest: &Manifest) -> Option<String> {
+    let configuration = &manifest.configuration;
+    let target = configuration["target"]
+        .as_str()
+        .or(configuration["cluster"]["target"].as_str());
+    let store = manifest.store().or(target.map(str::to_owned))?;
+    Some(
+        if manifest
+            .nodes
+            .iter()
+            .any(|node| node.endpoint == NodeInfo::SIMULATED)
+        {
+            store + ", simulated"
+        } else if manifest.is_external() {
+            store + ", external cluster"
+        } else {
+            store
+        },
+    )
 }
 
 fn tone_class(tone: Tone) -> &'static str {
@@ -213,18 +240,7 @@ fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Markup {
 
 /// Warnings about the data below.
 fn caveats(notes: &[String]) -> Markup {
-    notes_under("Read this first", notes)
-}
-
-fn notes_under(heading: &str, notes: &[String]) -> Markup {
-    html! {
-        @if !notes.is_empty() {
-            section.caveats aria-label=(heading) {
-                h2 { (heading) }
-                ul { @for note in notes { li { (note) } } }
-            }
-        }
-    }
+    notes::section(notes::CAVEATS, &notes::unnamed(notes))
 }
 
 /// The key numbers, at most eight.
@@ -244,100 +260,6 @@ fn key_numbers(run: &Run, traffic: Option<&Traffic<'_>>) -> Markup {
     }
 }
 
-fn charts(
-    run: &Run,
-    detail: &Detail,
-    files: RecordFiles,
-    traffic: Option<&Traffic<'_>>,
-    timeline: &Timeline,
-) -> Markup {
-    let time = TimeAxis::new(0, view::run_end(run));
-    let known = run.manifest.as_ref().map_or(&[][..], |m| &m.nodes);
-    let faults = &timeline.faults;
-    let mut figures: Vec<Figure> = Vec::new();
-    if !faults.is_empty() {
-        figures.push(fault_lane::figure(timeline, &time, files));
-        figures.extend(
-            run.load
-                .as_ref()
-                .and_then(|load| availability::figure(load, faults, &time)),
-        );
-    }
-    if let Some(traffic) = traffic {
-        let slots = Slots::of(traffic.intervals);
-        if !slots.is_empty() {
-            figures.push(load_charts::throughput(traffic, &slots, faults, &time));
-            figures.extend(load_charts::latency(traffic, &slots, faults, &time));
-        }
-    }
-    figures.extend(
-        detail
-            .latencies
-            .as_ref()
-            .and_then(|slices| heat::figure(slices, faults, &time)),
-    );
-    figures.extend(node_lane::figure(timeline, known, &time));
-    figures.extend(
-        run.resources
-            .as_ref()
-            .and_then(|resources| machine::figure(resources, faults, &time)),
-    );
-    html! {
-        @if !figures.is_empty() {
-            section id="charts" {
-                h2 { "Timeline" }
-                p.unstyled {
-                    "The charts are missing, because this viewer blocks styles. They appear if you download this file and open it."
-                }
-                (zoom_controls(detail.latencies.as_ref()))
-                div.timeline { div.wide {
-                    @for figure in &figures { (figure.markup(&time)) }
-                    @if let Some(operations) = &detail.operations { (operations::figure(operations, &time, files)) }
-                } }
-            }
-        }
-    }
-}
-
-/// Zoom buttons and the latencies of the visible range, both filled in by the script.
-fn zoom_controls(latencies: Option<&Slices>) -> Markup {
-    let names = |slices: &Slices| {
-        slices
-            .series
-            .iter()
-            .map(Series::name)
-            .collect::<Vec<_>>()
-            .join("|")
-    };
-    html! {
-        div #zoom hidden data-packed=[latencies.map(Slices::packed)] data-series=[latencies.map(names)]
-            data-percentiles=(percentiles()) {
-            div.buttons {
-                button type="button" data-do="in" title="Zoom in (+)" { "+" }
-                button type="button" data-do="out" title="Zoom out (−)" { "−" }
-                button type="button" data-do="earlier" title="Earlier (Shift ←)" { "◂" }
-                button type="button" data-do="later" title="Later (Shift →)" { "▸" }
-                button type="button" data-do="all" title="The whole run (0)" { "whole run" }
-            }
-            p.now role="status" {}
-        }
-        div.measured {}
-    }
-}
-
-/// Label and quantile of the percentiles that the script computes for the visible range.
-fn percentiles() -> String {
-    let shown = statistic::latencies(Output::Page).filter_map(|(statistic, point)| match point {
-        Point::Percentile(millionths) => Some(format!(
-            "{} {}",
-            statistic.label,
-            f64::from(millionths) / f64::from(QUANTILE_SCALE)
-        )),
-        _ => None,
-    });
-    shown.collect::<Vec<_>>().join("|")
-}
-
 /// The diagram of the last messages, only if the run did not pass; they are in the run folder anyway.
 fn last_messages(run: &Run) -> Option<Markup> {
     let passed = run
@@ -354,6 +276,7 @@ fn last_messages(run: &Run) -> Option<Markup> {
 struct Proofs {
     /// The transactions, if they decide the verdict. Its headline means little without them, so they follow at once.
     leading: Markup,
+    /// The other proofs, folded.
     others: Markup,
 }
 
@@ -383,7 +306,10 @@ fn proofs(
     } else {
         Proofs {
             leading: html! {},
-            others: html! { (witnesses) (transactions) },
+            others: html! {
+                (witnesses)
+                @if !transactions.0.is_empty() { (fold::section("other-proofs", "Proofs of transactions", "", &transactions)) }
+            },
         }
     }
 }
@@ -428,16 +354,16 @@ fn witnesses(
         );
         witnesses.insert(0, first);
     }
-    html! {
-        @if !witnesses.is_empty() {
-            section id="witness" {
-                h2 { "Proof" }
-                @for (n, (title, witness, context)) in witnesses.iter().enumerate().take(WITNESSES_MAX) {
-                    h3 { @if n > 0 { "Another proof: " } (title) ", key " code { (witness.key) } }
-                    (witness::witness(witness, *context, n, &timeline.faults, files))
-                }
-                (files.omitted(witnesses.len().saturating_sub(WITNESSES_MAX), "more proof", " in verdict.json"))
-            }
-        }
+    if witnesses.is_empty() {
+        return html! {};
     }
+    let content = html! {
+        @for (n, (title, witness, context)) in witnesses.iter().enumerate().take(WITNESSES_MAX) {
+            h3 { @if n > 0 { "Another proof: " } (title) ", key " code { (witness.key) } }
+            (witness::witness(witness, *context, n, &timeline.faults, files))
+        }
+        (files.omitted(witnesses.len().saturating_sub(WITNESSES_MAX), "more proof", " in verdict.json"))
+    };
+    let hint = format!("{}, drawn over time", format::count(witnesses.len(), "proof"));
+    fold::section("witness", "Proof in detail", &hint, &content)
 }

@@ -29,7 +29,9 @@ pub(super) fn figure(operations: &Operations, time: &TimeAxis, files: RecordFile
             data-axis=(time.end / 1000) data-complete[operations.is_complete()] {
             (chart::caption("Operations", &summary(operations), &legend))
             div.filters hidden {}
-            canvas.scripted hidden height=(height as u32) tabindex="0" role="img" aria-label=(summary(operations)) {}
+            // Without a height in its style, the canvas would shrink when it is drawn, and move the target of a link.
+            canvas.scripted hidden height=(height as u32) style=(format!("height: {}px", height as u32))
+                tabindex="0" role="img" aria-label=(summary(operations)) {}
             p.unscripted.muted {
                 "This chart needs JavaScript." (files.mention(" All operations are in history.jsonl."))
             }

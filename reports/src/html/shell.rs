@@ -9,11 +9,15 @@ use sha2::{Digest, Sha256};
 
 const STYLE: &str = include_str!("style.css");
 /// The script of all pages.
-const SCROLL: &str = include_str!("script/scroll.js");
+const COMMON: &str = concat!(
+    include_str!("script/folds.js"),
+    include_str!("script/narrow.js"),
+    include_str!("script/scroll.js")
+);
 
 /// Renders a whole page. `script` must not contain text from a record.
 pub(super) fn page(title: &str, body: &Markup, script: &str) -> String {
-    let script = &format!("{SCROLL}{script}");
+    let script = &format!("{COMMON}{script}");
     let page = html! {
         (DOCTYPE)
         html lang="en" {

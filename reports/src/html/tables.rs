@@ -3,14 +3,17 @@
 //! Missing numbers have an explanation.
 
 use maud::{Markup, html};
-use record::{CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict, format};
+use record::{
+    Check, CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict, format,
+};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
+use super::fold;
 use super::record_files::RecordFiles;
-use crate::view::{self, Traffic};
+use crate::view::{self, Traffic, repeats};
 
 const ERROR_ROWS_MAX: usize = 50;
 const FAULT_ROWS_MAX: usize = 200;
@@ -18,25 +21,38 @@ const FAULT_ROWS_MAX: usize = 200;
 /// Minimum number of faults of one kind for a row of their distribution.
 const FAULTS_OF_KIND_MIN: usize = 3;
 
-/// The result of every check.
+/// The result of every check. Those that have passed or were skipped are folded.
 pub(super) fn checks(verdict: &Verdict) -> Markup {
+    let folds = [(CheckStatus::Pass, "passed"), (CheckStatus::Skipped, "skipped")];
+    let is_open = |check: &&Check| folds.iter().all(|(status, _)| check.status != *status);
+    let open: Vec<&Check> = verdict.checks.iter().filter(is_open).collect();
     html! {
         section id="checks" {
             h2 { "Checks" }
-            (chart::table("checks", &[Text("check"), Text("result"), Text("details")], &html! {
-                @for check in &verdict.checks {
-                    tr {
-                        th scope="row" { (check.name.replace('_', " ")) }
-                        td { (status(check.status)) }
-                        td.text {
-                            (check.detail)
-                            @if check.witness.is_some() { " " a href="#witness" { "Proof above." } }
-                        }
-                    }
-                }
-            }))
+            @if !open.is_empty() { (check_table(&open)) }
+            @for (status, word) in folds {
+                @let checks = Vec::from_iter(verdict.checks.iter().filter(|check| check.status == status));
+                @let title = format!("{} {word}", format::count(checks.len(), "check"));
+                @if !checks.is_empty() { (fold::section(&format!("{word}-checks"), &title, "", &check_table(&checks))) }
+            }
         }
     }
+}
+
+fn check_table(checks: &[&Check]) -> Markup {
+    let rows = html! {
+        @for check in checks {
+            tr {
+                th scope="row" { (check.name.replace('_', " ")) }
+                td { (status(check.status)) }
+                td.text {
+                    (check.detail)
+                    @if check.witness.is_some() { " " a href="#witness" { "Proof above." } }
+                }
+            }
+        }
+    };
+    chart::table("checks", &[Text("check"), Text("result"), Text("details")], &rows)
 }
 
 fn status(status: CheckStatus) -> Markup {
@@ -69,20 +85,20 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
                     tr {
                         td.number { (n + 1) }
                         td.text {
-                            (fault.label) div.muted { (fault.targets.join(", ")) }
+                            (fault.label)
                             @if fault.recovery.progress_required == Some(false) { div.muted { "no progress required" } }
                         }
-                        td.text {
-                            span.nowrap { "from " (format::timestamp(fault.injecting)) } " "
+                        td.nowrap {
+                            (format::timestamp(fault.injecting)) " "
                             @match fault.healed {
                                 Some(healed) => {
-                                    span.nowrap { "to " (format::timestamp(healed)) }
-                                    div.muted { (format::duration(healed.saturating_sub(fault.injecting))) }
+                                    "to " (format::timestamp(healed))
+                                    " " span.muted { "(" (format::duration(healed.saturating_sub(fault.injecting))) ")" }
                                 }
                                 None => div.muted { "never confirmed healed" }
                             }
                         }
-                        td.text { (evidence(fault)) }
+                        td { a href=(format!("#evidence-{}", n + 1)) title="Show the evidence" { (effect(fault)) } }
                         td.number { (cell(fault.recovery.new_leader)) }
                         td.number { (cell(fault.recovery.first_write)) }
                         td.number { (cell(fault.recovery.longest_write_gap)) }
@@ -108,24 +124,44 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
                  convergence a store that reports indexes. No progress is required while the active faults leave no majority \
                  that is alive, connected at full speed and reachable by clients."
             }
+            (evidence(faults))
             (distributions(faults))
         }
     }
 }
 
-fn evidence(fault: &FaultWindow) -> Markup {
-    html! {
-        @if fault.evidence.is_empty() {
-            (badge("warning", "?", "not measured"))
-        } @else {
-            @if view::effective(fault) { (badge("good", "✓", "effective")) } @else { (badge("warning", "?", "no effect shown")) }
+fn effect(fault: &FaultWindow) -> Markup {
+    if fault.evidence.is_empty() {
+        badge("warning", "?", "not measured")
+    } else if view::effective(fault) {
+        badge("good", "✓", "effective")
+    } else {
+        badge("warning", "?", "no effect shown")
+    }
+}
+
+/// What was measured of each fault, folded.
+fn evidence(faults: &[FaultWindow]) -> Markup {
+    let content = html! {
+        @for (n, fault) in faults.iter().enumerate().take(FAULT_ROWS_MAX) {
+            h3 id=(format!("evidence-{}", n + 1)) { "#" (n + 1) " " (fault.label) " " (effect(fault)) }
+            @if !fault.targets.is_empty() { p.muted { "Targets: " (fault.targets.join(", ")) } }
             ul.evidence {
-                @for evidence in &fault.evidence {
-                    li { span.sign aria-hidden="true" { (sign(evidence)) } " " (evidence.what) }
+                @for same in repeats::grouped(&fault.evidence, |one| (sign(one), one.what.clone())) {
+                    li {
+                        span.sign aria-hidden="true" { (sign(same[0])) } " " (same[0].what)
+                        @if same.len() > 1 { " " span.repeats { "(" (format::count(same.len(), "time")) ")" } }
+                    }
                 }
             }
         }
-    }
+    };
+    fold::section(
+        "evidence",
+        "Evidence",
+        "what was measured to show that each fault took effect",
+        &content,
+    )
 }
 
 fn sign(evidence: &Evidence) -> &'static str {
@@ -181,7 +217,7 @@ fn distributions(faults: &[FaultWindow]) -> Markup {
     }
 }
 
-/// Errors of operations; `None` if there were none.
+/// Each error once, with the operations that had it; `None` if there were none.
 pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup> {
     let mut rows: Vec<(u64, &str, &str)> = Vec::new();
     for (f, operation) in traffic.operations {
@@ -196,12 +232,16 @@ pub(super) fn errors(traffic: &Traffic<'_>, files: RecordFiles) -> Option<Markup
         return None;
     }
     rows.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| (a.1, a.2).cmp(&(b.1, b.2))));
+    let mut rows = repeats::grouped(rows, |(_, _, text)| *text);
+    let total = |same: &[(u64, &str, &str)]| same.iter().map(|(n, ..)| *n).fold(0, u64::saturating_add);
+    rows.sort_by_key(|same| std::cmp::Reverse(total(same)));
     Some(html! {
         section id="errors" {
             h2 { "Errors" }
-            (chart::table("data", &[Number("times"), Text("operation"), Text("error")], &html! {
-                @for (n, f, text) in rows.iter().take(ERROR_ROWS_MAX) {
-                    tr { td.number { (format::grouped(*n)) } td.text { (f) } td.text { (text) } }
+            (chart::table("data", &[Number("times"), Text("operations"), Text("error")], &html! {
+                @for same in rows.iter().take(ERROR_ROWS_MAX) {
+                    @let operations = Vec::from_iter(same.iter().map(|(n, f, _)| format!("{}\u{a0}{f}", format::grouped(*n))));
+                    tr { td.number { (format::grouped(total(same))) } td.text { (operations.join(", ")) } td.text { (same[0].2) } }
                 }
             }))
             (files.omitted(rows.len().saturating_sub(ERROR_ROWS_MAX), "rarer error", " in load.json"))

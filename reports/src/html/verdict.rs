@@ -5,7 +5,7 @@ use record::{CheckName, Witness, format};
 
 use super::chart::{self, Column};
 use super::tables::badge;
-use super::{banner_of, tone_class};
+use super::{banner_of, fold, notes, tone_class};
 use crate::detail::Operation;
 use crate::view::{self, Course, Finding, PROOF_COLUMNS, Tone, VerdictView};
 
@@ -15,14 +15,13 @@ const OTHERS_MAX: usize = 20;
 pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
     let headline = &verdict_view.headline;
     let leading = verdict_view.leading.as_ref();
-    let course = verdict_view.course.as_ref();
-    let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some() || course.is_some());
+    let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
         @if leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
             section #finding.(tone_class(headline.tone)) aria-label="Finding" {
-                @if let Some(leading) = leading { (finding(leading, course)) }
-                @for statement in &verdict_view.statements { p.statement { (statement) } }
+                @if let Some(leading) = leading { (finding(leading)) }
+                @for statement in notes::merged(&notes::unnamed(&verdict_view.statements)) { div.statement { (statement) } }
                 @for other in verdict_view.others.iter().take(OTHERS_MAX) {
                     details.other.(tone_class(other.tone())) {
                         summary {
@@ -31,7 +30,7 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
                         }
                         // A witness replaces the detail.
                         @if let (Some(detail), None) = (other.detail, other.witness) { p { (detail) } }
-                        (finding(other, None))
+                        (finding(other))
                         p { a href="#checks" { "All checks" } }
                     }
                 }
@@ -50,7 +49,7 @@ pub(super) fn icon(tone: Tone) -> &'static str {
     }
 }
 
-fn finding(finding: &Finding<'_>, course: Option<&Course>) -> Markup {
+fn finding(finding: &Finding<'_>) -> Markup {
     html! {
         dl.facts {
             @if let Some((lost, all)) = finding.lost {
@@ -61,7 +60,6 @@ fn finding(finding: &Finding<'_>, course: Option<&Course>) -> Markup {
                 dt { "proof" }
                 dd { a href="#transactions" { (format::plural(proof.transactions.len() as u64, "transaction")) ", drawn below" } }
             } @else if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness, finding.telling_operation())) } }
-            @if let Some(course) = course { dt { "events" } dd { (events(course)) } }
             @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
             @if let Some((label, guarantee)) = finding.guarantee {
                 dt { (label) }
@@ -75,8 +73,9 @@ fn finding(finding: &Finding<'_>, course: Option<&Course>) -> Markup {
     }
 }
 
-fn events(course: &Course) -> Markup {
-    html! {
+/// The events around the proof, folded.
+pub(super) fn events(course: &Course) -> Markup {
+    let content = html! {
         (chart::table("data events", &[Column::Number("seen at"), Column::Text("kind"), Column::Text("event")], &html! {
             @for step in &course.steps {
                 tr.(format!("step-{}", step.kind.name())) {
@@ -85,7 +84,13 @@ fn events(course: &Course) -> Markup {
             }
         }))
         @if let Some(omission) = course.omission() { p.muted { (omission) } }
-    }
+    };
+    fold::section(
+        "events",
+        "Events",
+        "the faults and leaders that led up to the violation",
+        &content,
+    )
 }
 
 /// The share of the acknowledged writes that was lost, as a bar. `rest` describes the others.

@@ -173,6 +173,16 @@ impl Course {
 }
 
 impl<'a> Finding<'a> {
+    /// When the proof shows the anomaly; `None` without a proof that has times.
+    pub(super) fn proved_at(&self) -> Option<Nanos> {
+        let Some(proof) = self.proofs.first() else {
+            return self.telling_operation().map(known_at);
+        };
+        let steps = transactions(proof).into_iter().filter(|_| proof.has_clock);
+        let last = steps.max_by_key(|step| (step.kind == StepKind::Violation, step.time));
+        last.map(|step| step.time)
+    }
+
     /// The operation that shows the anomaly. The proof of a loss goes on to a final read, which shows that the write has stayed lost.
     pub(crate) fn telling_operation(&self) -> Option<&'a Operation> {
         let proof = self.witness?;
@@ -554,7 +564,7 @@ pub(crate) mod tests {
     fn the_proofs_of_a_page_begin_with_that_of_its_headline_and_say_which_faults_were_healed() {
         let run = lost_write();
         let page = JudgedRun::new(&run, vec![stray_value("k", EventKind::Fail)]).page(&Default::default());
-        let proofs = page.split_once("<h2>Proof</h2>").expect("it has proofs").1;
+        let proofs = page.split_once("id=\"witness\"").expect("it has proofs").1;
         let order = [
             ">stray<",
             "pause at 20, healed at 22.000",

@@ -8,7 +8,8 @@ use record::{
 };
 
 use super::Tone;
-use super::logs::{Excerpt, with_logs};
+use super::logs::{Excerpt, excerpts};
+use crate::periods::FindingPeriods;
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;
@@ -22,6 +23,14 @@ pub struct JudgedRun<'a> {
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) episodes: Episodes,
     pub(crate) logs: Vec<Excerpt>,
+    pub(crate) periods: FindingPeriods,
+}
+
+/// Adds what only the page of a run needs from its `folder`: the periods of its findings, and excerpts of its logs.
+pub fn with_evidence<'a>(mut judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun<'a> {
+    judged.periods = FindingPeriods::read(folder).unwrap_or_default();
+    judged.logs = excerpts(&judged, folder);
+    judged
 }
 
 /// A violation, an allowed anomaly, or a check that could not decide.
@@ -52,6 +61,7 @@ impl<'a> JudgedRun<'a> {
             anomalies,
             episodes,
             logs: Vec::new(),
+            periods: FindingPeriods::default(),
         }
     }
 
@@ -65,7 +75,7 @@ impl<'a> JudgedRun<'a> {
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
             .with_episodes(folder.read_episodes().unwrap_or_default());
-        with_logs(judged, folder)
+        with_evidence(judged, folder)
     }
 
     pub(crate) fn of(run: &'a Run) -> JudgedRun<'a> {

@@ -91,7 +91,25 @@ pub(crate) struct VerdictView<'a> {
 
 impl JudgedRun<'_> {
     pub(crate) fn verdict_view(&self) -> VerdictView<'_> {
+        self.view_under(headline(self.run))
+    }
+
+    /// The verdict for a page. Its table names the skipped checks, so the verdict only counts them.
+    pub(crate) fn page_verdict_view(&self) -> VerdictView<'_> {
+        let checks = self.run.verdict.iter().flat_map(|verdict| &verdict.checks);
+        let skipped = checks.filter(|check| check.status == CheckStatus::Skipped);
+        let names: Vec<&str> = skipped.map(|check| check.name.as_str()).collect();
         let mut headline = headline(self.run);
+        if !names.is_empty() {
+            let (listed, counted) = (names.join(", "), format::count(names.len(), "other"));
+            headline.reason = headline
+                .reason
+                .replace(&format!("not checked: {listed}"), &format!("{counted} skipped"));
+        }
+        self.view_under(headline)
+    }
+
+    fn view_under(&self, mut headline: Headline) -> VerdictView<'_> {
         let (leading, others) = self.leading_finding();
         let mut statements = Vec::new();
         if self.run.verdict.is_some() {

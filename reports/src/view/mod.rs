@@ -8,7 +8,9 @@ mod findings;
 mod headline;
 pub(crate) mod hunt;
 pub(crate) mod logs;
+pub(crate) mod marks;
 mod notes;
+pub(crate) mod repeats;
 pub(crate) mod transactions;
 
 use std::collections::BTreeMap;
@@ -20,11 +22,11 @@ use record::{
 };
 
 pub(crate) use course::Course;
-pub use findings::JudgedRun;
 pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, beginning, is_number_in_proof, operation_text, operation_text_in,
     proof_rows,
 };
+pub use findings::{JudgedRun, with_evidence};
 pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
@@ -169,6 +171,11 @@ pub(crate) fn reads(load: &Load) -> (u64, u64) {
 /// [`reads`], if any found no value.
 pub(crate) fn missed_reads(load: &Load) -> Option<(u64, u64)> {
     Some(reads(load)).filter(|(missed, _)| *missed > 0)
+}
+
+/// Whether the configuration in a manifest is that of a user's store file. Only of such a store is it recorded what it lacks.
+pub(crate) fn has_store_file(configuration: &serde_json::Value) -> bool {
+    !configuration["cluster"]["store"]["lacks"].is_null()
 }
 
 /// Whether the target of a run only answers, and keeps no values.

@@ -1,6 +1,7 @@
 //! The pages in a real browser: they load without errors or requests, and their controls work.
 
 mod chromium;
+mod layout;
 
 use std::fs;
 use std::path::PathBuf;
@@ -45,6 +46,8 @@ fn every_kind() -> Vec<(&'static str, TempDir, PathBuf)> {
         let (folder, page) = rendered_fixture(name);
         pages.push((name, folder, page));
     }
+    let (folder, page) = layout::busy_violation();
+    pages.push(("busy violation", folder, page));
     let runs = several::two_sides(true);
     let page = several::comparison(runs.path());
     pages.push(("comparison", runs, page));
@@ -63,14 +66,6 @@ fn pages_load_without_errors_or_requests() {
         browser.until("performance.getEntriesByName('first-contentful-paint').length > 0");
         println!("{name}: first paint after {} ms", browser.value(paint));
         assert_eq!(browser.problems, [""; 0], "{name}");
-        browser.size(390, 800);
-        let wider = "document.documentElement.scrollWidth > document.documentElement.clientWidth";
-        assert_eq!(
-            browser.value(wider),
-            json!(false),
-            "{name} does not fit on a phone"
-        );
-        browser.size(1200, 900);
     }
 }
 
@@ -158,7 +153,7 @@ fn lines_can_be_hidden() {
 fn the_page_verifies_a_witness() {
     let mut browser = Browser::start();
     let (_folder, page) = rendered_fixture("chaos-violation");
-    browser.open(&page, "");
+    browser.open(&page, "#witness");
     browser.click(".witness button");
     browser.until("document.querySelector('.answer').textContent !== ''");
     let answer = browser.value("document.querySelector('.answer').textContent");
@@ -215,42 +210,6 @@ fn pictures_can_be_taken_in_light_in_the_dark_and_from_close_by() {
     }
 }
 
-/// `.ci/readme` names the run.
-#[test]
-#[ignore = "needs a browser (Debian: chromium)"]
-fn the_picture_of_the_readme_has_the_finding_above_the_faults_and_the_throughput() {
-    let mut browser = Browser::start();
-    let folder = std::env::var_os("WHITEWATER_README_RUN");
-    let record = folder.as_ref().map_or_else(
-        || fixture("chaos-violation"),
-        |folder| RunFolder::open(folder).unwrap(),
-    );
-    let run = Run::read(&record).unwrap();
-    let (_folder, page) = write_page(&reports::render(&run, &Detail::read(&record, &run)));
-    browser.open(&page, "");
-    browser.value(
-        "[...document.querySelectorAll('#finding dt')].filter((term) => term.textContent !== 'proof') \
-         .forEach((term) => { term.nextElementSibling.remove(); term.remove(); }); \
-         document.querySelectorAll('section:not(.banner, #finding, #charts), #finding > :not(dl), #zoom, details, nav') \
-         .forEach((other) => other.remove())",
-    );
-    let [proof, bottom] = ["#finding .proof", "#throughput"].map(|part| {
-        let bottom = browser.value(&format!(
-            "document.querySelector('{part}').getBoundingClientRect().bottom"
-        ));
-        bottom.as_f64().unwrap()
-    });
-    assert!(0.0 < proof && proof < bottom);
-    browser.size(1200, bottom as u32 + 8);
-    if folder.is_some() {
-        fs::write(
-            PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("report.png"),
-            browser.picture(),
-        )
-        .unwrap();
-    }
-}
-
 /// The filter of an index hides other rows, and is part of the URL.
 #[test]
 #[ignore = "needs a browser (Debian: chromium)"]
@@ -287,6 +246,7 @@ fn pages_are_accessible() {
             browser.prefer_dark(scheme == "dark");
             browser.size(width, 900);
             browser.open(&page, "");
+            browser.value("document.querySelectorAll('.fold').forEach((fold) => { fold.open = true; })");
             browser.value(&format!("{script}; true"));
             let found = browser.value(
                 "axe.run(document, { resultTypes: ['violations'] }).then((result) => result.violations.map((rule) => \

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use record::{Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict};
 use reports::detail::Detail;
-use reports::internal::{with_logs, write_timed_logs};
+use reports::internal::{with_evidence, write_timed_logs};
 use reports::{JudgedRun, with_causes};
 
 use super::failure::Failure;
@@ -86,7 +86,7 @@ impl Finished {
         {
             tracing::warn!("cannot add times to the logs: {}", with_causes(&error));
         }
-        let page = with_logs(finished.judged(), folder).page(&detail);
+        let page = with_evidence(finished.judged(), folder).page(&detail);
         match folder.write_file(REPORT_FILE, page.as_bytes()) {
             Ok(path) => finished.report = Some(path),
             Err(error) => tracing::error!("cannot write the report: {}", with_causes(&error)),

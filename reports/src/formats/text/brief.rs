@@ -163,7 +163,11 @@ fn worse_with_failures(traffic: &Traffic<'_>) -> Option<String> {
 fn chaos_lines(run: &Run) -> Vec<Line> {
     let mut lines = Vec::new();
     add_notes(&mut lines, view::notes_without_latencies(run), NOTES_MAX);
-    let store = run.manifest.as_ref().and_then(Manifest::store_with_lacks);
+    let manifest = run
+        .manifest
+        .as_ref()
+        .filter(|manifest| view::has_store_file(&manifest.configuration));
+    let store = manifest.and_then(Manifest::store_with_lacks);
     lines.extend(store.map(|store| Line::from(format!("  store:  {store}"))));
     let faults = faults_line(run);
     lines.extend(Traffic::of(run).map(|traffic| {

@@ -1,10 +1,10 @@
 //! The logs of the nodes with the time of the run: excerpts for the page, and whole copies.
 
 mod line;
+mod selection;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BinaryHeap};
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::ops::ControlFlow;
@@ -12,18 +12,12 @@ use std::path::{Path, PathBuf};
 
 use record::{LOG_FILE, LogGrowth, LogTimes, Nanos, Outcome, RecordError, RunFolder, format, io_error};
 
-use super::{Course, JudgedRun};
+pub(crate) use self::selection::LogLine;
+use self::selection::{Selection, select};
+use super::JudgedRun;
 
-/// The most lines of one node in a page: those nearest to an event.
-const LINES_MAX: usize = 60;
-/// The lines of one node in a page, if only the end of its log can be shown.
-const LAST_LINES: usize = 20;
-/// An event between the operations of the proof gets this many lines for each line of another one.
-const PROOF_WEIGHT: usize = 4;
 /// Further nodes are left out of the page.
 const NODES_MAX: usize = 32;
-/// How long an excerpt begins before the lead-in of a proof, and goes on after the proof.
-const MARGIN: Nanos = 1_000_000_000;
 /// A larger log gets no copy with times.
 const COPIED_BYTES_MAX: u64 = 64 << 20;
 /// The directory of the copies with times.
@@ -41,26 +35,18 @@ pub(crate) struct Excerpt {
     pub(crate) timed_path: Option<PathBuf>,
     /// The resolution of the times; absent if none were recorded.
     pub(crate) resolution: Option<Nanos>,
-    pub(crate) lines: io::Result<Vec<LogLine>>,
+    pub(crate) selection: io::Result<Selection>,
 }
 
-#[derive(Debug)]
-pub(crate) struct LogLine {
-    /// Counted from 1.
-    pub(crate) number: u64,
-    pub(crate) time: Option<Nanos>,
-    pub(crate) text: String,
-}
-
-/// Adds the excerpts of the logs in `folder` to a run that has failed.
-pub fn with_logs<'a>(mut judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun<'a> {
+/// The excerpts of the logs in `folder`, if the run has failed.
+pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerpt> {
     if judged
         .run
         .verdict
         .as_ref()
         .is_none_or(|verdict| verdict.outcome < Outcome::Liveness)
     {
-        return judged;
+        return Vec::new();
     }
     // Without them, the page says that it has no times.
     let times = LogTimes::read(folder).unwrap_or_default();
@@ -69,7 +55,7 @@ pub fn with_logs<'a>(mut judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun
         let (path, growth) = (path_of(&node), times.nodes.get(&node));
         let timed_path = timed_path_of(&node);
         Excerpt {
-            lines: select(&folder.path().join(&path), growth, course.as_ref()),
+            selection: select(&folder.path().join(&path), growth, course.as_ref()),
             resolution: growth.map(|growth| growth.resolution),
             timed_path: folder.file(&timed_path).is_file().then(|| timed_path.into()),
             folder: Some(PathBuf::new()),
@@ -77,8 +63,7 @@ pub fn with_logs<'a>(mut judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun
             node,
         }
     });
-    judged.logs = excerpts.collect();
-    judged
+    excerpts.collect()
 }
 
 impl JudgedRun<'_> {
@@ -157,57 +142,6 @@ fn logs(folder: &RunFolder) -> Vec<(String, u64)> {
     let mut logs: Vec<(String, u64)> = logs.collect();
     logs.sort_by_key(|(node, _)| (node.len(), node.clone()));
     logs
-}
-
-/// The lines nearest to the events of the `course`; the last ones if there is none, or if the log has no times. The events take turns,
-/// so that the many lines of a start do not displace the few of an election.
-fn select(path: &Path, growth: Option<&LogGrowth>, course: Option<&Course>) -> io::Result<Vec<LogLine>> {
-    let course = course.filter(|_| growth.is_some());
-    let limit = course.map_or(LAST_LINES, |_| LINES_MAX);
-    let (mut by_event, mut number) = (BTreeMap::<Nanos, BinaryHeap<_>>::new(), 0_u64);
-    for_each_line(path, growth, |time, line| {
-        number += 1;
-        let (event, distance) = match (course, time) {
-            (Some(course), Some(time)) if time.saturating_add(MARGIN) < course.since => {
-                return ControlFlow::Continue(());
-            }
-            (None, _) | (_, Some(0)) => (0, u64::MAX - number),
-            (Some(course), Some(time)) if time.saturating_sub(MARGIN) <= course.shown_at => {
-                let event = course.step_nearest_to(time);
-                (event, event.abs_diff(time))
-            }
-            _ => return ControlFlow::Break(()),
-        };
-        let nearest = by_event.entry(event).or_default();
-        nearest.push((
-            distance,
-            number,
-            time,
-            line[..line.len().min(line::BYTES_MAX)].to_vec(),
-        ));
-        if nearest.len() > limit {
-            nearest.pop();
-        }
-        ControlFlow::Continue(())
-    })?;
-    let mut ranked = Vec::new();
-    for (event, nearest) in by_event {
-        let is_in_proof = course.is_some_and(|course| event >= course.from);
-        let turns = (0_usize..).step_by(if is_in_proof { 1 } else { PROOF_WEIGHT });
-        ranked.extend(turns.zip(nearest.into_sorted_vec()));
-    }
-    ranked.sort_unstable();
-    let lines = ranked
-        .into_iter()
-        .take(limit)
-        .map(|(_, (_, number, time, bytes))| LogLine {
-            number,
-            time,
-            text: line::shown(&bytes),
-        });
-    let mut lines: Vec<LogLine> = lines.collect();
-    lines.sort_by_key(|line| line.number);
-    Ok(lines)
 }
 
 /// Passes each line, with its line ending, and the time of its first byte.

@@ -1,15 +1,20 @@
 #![allow(clippy::unwrap_used)]
 
+use super::selection::LINES_MAX;
 use super::*;
 use crate::detail::Detail;
 use crate::view::course::tests::{SECOND, lost_write};
 
-/// A run folder in which n1 has printed 100 lines in each of 90 seconds.
+/// A run folder in which n1 has printed 100 different lines in each of 90 seconds.
 fn folder_in(root: &Path) -> (RunFolder, LogTimes) {
+    folder_with(root, |number| format!("<b>term {number}.\n"))
+}
+
+fn folder_with(root: &Path, line: impl Fn(u64) -> String) -> (RunFolder, LogTimes) {
     let folder = RunFolder::create(root).unwrap();
     let (mut log, mut growth) = (String::new(), LogGrowth::default());
     for number in 0..9000 {
-        log += &format!("<b>line {number}.\n");
+        log += &line(number);
         growth.lengths.push((log.len() as u64, number * SECOND / 100));
     }
     fs::create_dir_all(folder.node_dir("n1")).unwrap();
@@ -27,21 +32,21 @@ fn the_page_begins_with_the_lines_around_the_proof_and_a_site_has_none() {
     assert!(
         fs::read_to_string(folder.file("logs/n1.txt"))
             .unwrap()
-            .contains(" 20.000 s  <b>line 2000.\n")
+            .contains(" 20.000 s  <b>term 2000.\n")
     );
     let judged = JudgedRun::read(&folder, &run);
     let page = judged.page(&Detail::default());
     let order = [
         "href=\"./logs/n1.txt\"",
         "href=\"./nodes/n1/log\"",
-        "line 1900.",
-        "line 2300.",
+        "term 1900.",
+        "term 2300.",
         "What this means",
     ];
     assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
-    assert_eq!(page.matches("&lt;b&gt;line").count(), LINES_MAX);
-    assert!(page.contains("lines left out") && !page.contains("line 8700."));
-    assert!(!crate::html::render_in_site(&judged, &Detail::default(), "").contains("line 1900."));
+    assert_eq!(page.matches("&lt;b&gt;term").count(), LINES_MAX);
+    assert!(page.contains("lines left out") && !page.contains("term 8700."));
+    assert!(!crate::html::render_in_site(&judged, &Detail::default(), "").contains("term 1900."));
 }
 
 #[test]
@@ -52,7 +57,7 @@ fn a_log_without_times_shows_its_end_and_a_link_is_not_followed() {
     std::os::unix::fs::symlink("../n1/log", root.path().join(path_of("n2"))).unwrap();
     let page = JudgedRun::read(&folder, &run).page(&Detail::default());
     assert!(page.contains("No times were recorded for n1,"));
-    assert_eq!(page.matches("line 8999.").count(), 1);
+    assert_eq!(page.matches("term 8999.").count(), 1);
 }
 
 #[test]
@@ -75,4 +80,27 @@ fn a_page_outside_the_run_folder_has_no_dead_links() {
         );
     }
     assert!(page(None).contains("<code>nodes/n1/log</code> in the run folder"));
+}
+
+#[test]
+fn a_repeated_line_stands_once_and_displaces_no_other() {
+    let (root, run) = (tempfile::tempdir().unwrap(), lost_write());
+    let (folder, times) = folder_with(root.path(), |number| match number {
+        1550 => "lost the lease\n".to_owned(),
+        1600..1603 => "disk 1 is slow\n".to_owned(),
+        _ => format!("apply took {number}ms of 100ms\n"),
+    });
+    times.write(&folder).unwrap();
+    let page = JudgedRun::read(&folder, &run).page(&Detail::default());
+    assert_eq!(page.matches("<samp>").count(), 3);
+    for part in [
+        "lost the lease",
+        "disk 1 is slow",
+        ">3 times, 16.000 s to 16.020 s<",
+        "apply took <mark>1900ms</mark> of 100ms",
+        ">897 times, 15.000 s to 24.000 s; the marked parts differ<",
+    ] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert!(!page.contains("lines left out"));
 }

@@ -1,0 +1,13 @@
+//! Parts of a page that take one line until the reader opens them.
+
+use maud::{Markup, html};
+
+/// A folded part; `hint` says what it holds. The `id` is inside, because a browser opens only the folds around the target of a link.
+pub(super) fn section(id: &str, title: &str, hint: &str, content: &Markup) -> Markup {
+    html! {
+        details.fold {
+            summary { strong { (title) } " " span { (hint) } }
+            div id=(id) { (content) }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Where the findings of a run lie on its timeline.
+
+use record::{CheckName, CheckStatus, Nanos, format};
+
+use super::{Finding, JudgedRun, Tone};
+use crate::periods::{Period, PeriodKind};
+
+/// A violation or an allowed anomaly, with the times that are known of it.
+pub(crate) struct Mark {
+    pub(crate) status: CheckStatus,
+    pub(crate) tone: Tone,
+    pub(crate) check: String,
+    pub(crate) headline: String,
+    /// When the proof shows the finding.
+    pub(crate) proved_at: Option<Nanos>,
+    pub(crate) periods: Vec<Period>,
+}
+
+impl JudgedRun<'_> {
+    /// One mark for each finding that is decided, the most severe first.
+    pub(crate) fn marks(&self) -> Vec<Mark> {
+        let findings = self.findings().into_iter();
+        let decided = findings.filter(|finding| finding.status != CheckStatus::Inconclusive);
+        decided.map(|finding| self.mark(finding)).collect()
+    }
+
+    fn mark(&self, finding: Finding<'_>) -> Mark {
+        // Lost writes fail several checks, of which the finding names only the first.
+        let check = if finding.lost.is_some() && !CheckName::is_of_transactions(finding.check) {
+            CheckName::LostWrites.as_str()
+        } else {
+            finding.check
+        };
+        let halt = self
+            .run
+            .timeline
+            .as_ref()
+            .and_then(|timeline| timeline.halt.as_ref());
+        let halt = halt
+            .filter(|halt| check == CheckName::Online.as_str() || halt.invariant.as_deref() == Some(check));
+        let (proved_at, mut periods) = (finding.proved_at(), self.periods.of(check).to_vec());
+        periods.extend(halt.filter(|_| proved_at.is_none()).map(|halt| Period {
+            kind: PeriodKind::Noticed,
+            from: halt.seen,
+            until: halt.seen,
+        }));
+        Mark {
+            status: finding.status,
+            tone: finding.tone(),
+            check: check.replace('_', " "),
+            headline: finding.headline,
+            proved_at,
+            periods,
+        }
+    }
+}
+
+impl Mark {
+    /// The first and the last time; `None` if no time is known.
+    pub(crate) fn extent(&self) -> Option<(Nanos, Nanos)> {
+        let times = self
+            .periods
+            .iter()
+            .flat_map(|period| [period.from, period.until])
+            .chain(self.proved_at);
+        times.clone().min().zip(times.max())
+    }
+
+    /// The times in words: `overdue from 2.000 s to 7.100 s`.
+    pub(crate) fn when(&self) -> String {
+        let kinds = self.periods.chunk_by(|one, next| one.kind == next.kind);
+        let periods = kinds.map(|periods| {
+            let what = match periods[0].kind {
+                PeriodKind::Overdue => "overdue",
+                PeriodKind::LostWrites => "lost writes acknowledged",
+                PeriodKind::Noticed => "noticed",
+                PeriodKind::AfterLoad => "checked after the load",
+            };
+            let [from, until] = [periods[0].from, periods[periods.len() - 1].until].map(format::timestamp);
+            match periods {
+                _ if from == until => format!("{what} at {from}"),
+                [_] => format!("{what} from {from} to {until}"),
+                _ => format!("{what} between {from} and {until}"),
+            }
+        });
+        let proof = self
+            .proved_at
+            .map(|at| format!("proof at {}", format::timestamp(at)));
+        Vec::from_iter(periods.chain(proof)).join(", ")
+    }
+}
