@@ -81,7 +81,7 @@ struct Session<'a> {
     layout: FolderLayout,
     collection: Collection,
     verdicts: Vec<Verdict>,
-    /// The name and version of the store of each scenario that has a store file.
+    /// The name and version of the store of each scenario.
     stores: BTreeMap<String, String>,
     /// Some results could not be written or printed.
     has_output_error: bool,

@@ -271,7 +271,7 @@ fn begin_record(
     let folder = RunFolder::create(&options.folder)?;
     let mut manifest = manifest::begin(scenario, options, &folder);
     scenario.demands.record(&mut manifest);
-    store_record::begin(scenario, &mut manifest);
+    store_record::begin(scenario, is_external(place), &mut manifest);
     folder.write_manifest(&manifest)?;
     store_scenario(&folder, scenario, options)?;
     if let Some(place) = place {

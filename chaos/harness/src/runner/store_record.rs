@@ -1,4 +1,4 @@
-//! What the manifest says about a store that a user's file describes, and what has changed since.
+//! What the manifest says about the store, and which of its files have changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -11,18 +11,25 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::cluster::Hosts;
 use crate::scenario::Scenario;
-use crate::store::{Capability, referenced_files};
+use crate::store::{Capability, Store, referenced_files};
 use crate::testbed::wait_for_interrupt;
 
-/// Records the name of the store, what it lacks, and a hash of each file beside its store file that it names.
-pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
+/// Records the name of the store. For a user's store file, also records what it lacks, and a hash of each file beside it that it names.
+pub(super) fn begin(scenario: &Scenario, is_external: bool, manifest: &mut Manifest) {
     let store = &scenario.cluster.target;
-    let Some(file) = store.user_file() else { return };
+    let cluster = &mut manifest.configuration["cluster"];
+    let Some(file) = store.user_file() else {
+        cluster["store"] = json!({ "name": store.to_string() });
+        // The reference store is a part of this program, and of its agents, which have the same version.
+        if store.value == Store::Raft && !is_external {
+            cluster["store"]["version"] = json!(env!("CARGO_PKG_VERSION"));
+        }
+        return;
+    };
     let named = referenced_files(file, &scenario.cluster.settings(), &[]);
     let files = named.iter().filter(|path| file.here().join(path).is_file());
     let hashes =
         files.filter_map(|path| Some((path.to_str()?, binary_sha256(&file.here().join(path)).ok()?)));
-    let cluster = &mut manifest.configuration["cluster"];
     // Only the path: the run folder has a copy of the store file.
     cluster["target"] = json!(file.path.to_string_lossy());
     cluster["store"] = json!({
@@ -33,7 +40,7 @@ pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     });
 }
 
-/// Installs the store of a user's file on the hosts, if there are any. Records and reports its version where the nodes run.
+/// Installs the store of a user's file on the hosts, if there are any. Records the version of the store where the nodes run.
 pub(super) async fn install(
     run: &Run<'_>,
     hosts: Option<&Hosts>,
@@ -41,7 +48,9 @@ pub(super) async fn install(
 ) -> Result<(), Failure> {
     let cluster = &run.scenario.cluster;
     let (store, settings) = (cluster.target.value.clone(), cluster.settings());
-    if store.user_file().is_none() {
+    let is_of_user = store.user_file().is_some();
+    // A built-in file asks the program in the search path, which need not be the one that an external cluster runs.
+    if store.file().is_none() || (run.is_external() && !is_of_user) {
         return Ok(());
     }
     let versions = async {
@@ -63,7 +72,7 @@ pub(super) async fn install(
     if !versions.is_empty() {
         manifest.configuration["cluster"]["store"]["version"] = json!(versions.join(" and "));
     }
-    if let Some(store) = manifest.store_with_lacks() {
+    if let Some(store) = manifest.store_with_lacks().filter(|_| is_of_user) {
         let what = format!("store: {}", reports::printable(&store));
         (run.on_event)(RunEvent::Host { what });
     }

@@ -68,10 +68,10 @@ impl Store {
         }
     }
 
-    /// What the command `version` of a user's store file prints on this machine: the version number, or else the first line. Blocks until
+    /// What the command `version` of the store file prints on this machine: the version number, or else the first line. Blocks until
     /// it has ended.
     pub(crate) fn declared_version(&self, settings: &Settings) -> Option<String> {
-        let printed = declared::version(self.user_file()?, settings)?;
+        let printed = declared::version(self.file()?, settings)?;
         let version = declared::version_number(&printed).or(printed.lines().next())?;
         Some(version.chars().take(VERSION_CHARACTERS_MAX).collect())
     }

@@ -207,7 +207,10 @@ impl Hunter<'_> {
             self.ledger().fail(notice);
         }
         let finished = executed.result?;
-        if let Some(store) = finished.manifest().store() {
+        // The version of a built-in store is among the options of the hunt.
+        if scenario.cluster.target.has_user_file()
+            && let Some(store) = finished.manifest().store()
+        {
             self.ledger().name_store(store)?;
         }
         Ok((finished.verdict().clone(), finished.exploration))
