@@ -104,6 +104,7 @@ fn a_simulated_run_is_recorded_and_can_be_replayed() {
     let read = |run: &str| fs::read_to_string(folder.path().join(run).join("history.jsonl")).unwrap();
     let page = fs::read_to_string(folder.path().join("run/report.html")).unwrap();
     assert!(page.contains("id=\"faults-lane\"") && folder.path().join("run/messages.json").exists());
+    assert!(page.contains(concat!("on raft ", env!("CARGO_PKG_VERSION"), ", simulated")));
     let output = chaos(folder.path(), "replay run --out again --verbose");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(read("run") == read("again"), "the histories differ");
@@ -162,4 +163,20 @@ fn settings_that_the_simulator_would_ignore_are_refused() {
 fn a_second_snapshot_is_no_violation_if_the_leader_has_kept_its_log() {
     let output = chaos(folder().path(), "run --engine sim disk-stall --seed 1960186755");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
+}
+
+#[test]
+fn the_timeline_marks_the_outage_that_the_verdict_names() {
+    let folder = folder();
+    let scenario = "name: late\nduration: 5s\nworkload: { rate: 300/s }\nchecks: { recovers_within: 20ms }\n\
+                    faults: [kill: { target: leader, at: 2s, for: 1s }]\n";
+    fs::write(folder.path().join("late.yaml"), scenario).unwrap();
+    let output = chaos(folder.path(), "run --engine sim late.yaml --seed 7 --out run");
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
+    let read = |name: &str| fs::read_to_string(folder.path().join("run").join(name)).unwrap();
+    let periods: serde_json::Value = serde_json::from_str(&read("finding-periods.json")).unwrap();
+    let outage = &periods["checks"]["recovers_within"][0];
+    let [from, until] = ["from", "until"].map(|end| outage[end].as_f64().unwrap() / 1e9);
+    assert!(read("verdict.json").contains(&format!("acknowledged for {:.2} s ", until - from)));
+    assert!(read("report.html").contains("overdue from 2."));
 }

@@ -49,6 +49,8 @@ pub(crate) struct RunErrors {
     full_disks: BTreeSet<String>,
     /// Nodes that exited unexpectedly or did not come back.
     pub(crate) crashes: Vec<String>,
+    /// When crashes were noticed, measured from the start of the load.
+    pub(crate) crashes_noticed: Vec<Nanos>,
     /// Nodes that were started but did not respond in time, which may be due to a busy machine.
     pub(crate) late_starts: Vec<String>,
     /// The period in which the run waited for each late start, measured from the start of the load.
@@ -142,6 +144,12 @@ impl RunErrors {
         self.clock.map_or(0, |clock| clock.now())
     }
 
+    /// Records that a node has exited unexpectedly, which was noticed `at` that time.
+    pub(crate) fn add_crash(&mut self, at: Nanos, what: String) {
+        self.crashes_noticed.push(at);
+        self.crashes.push(what);
+    }
+
     /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
     fn add_outage(&mut self, at: Nanos, error: &ClusterError) -> bool {
         if self.abort.reason().is_some() {
@@ -152,7 +160,7 @@ impl RunErrors {
                 .push(at.saturating_sub(self.start_limit.as_nanos() as Nanos)..at);
             self.late_starts.push(error.to_string());
         } else if error.is_crash() {
-            self.crashes.push(error.to_string());
+            self.add_crash(at, error.to_string());
         } else {
             return false;
         }

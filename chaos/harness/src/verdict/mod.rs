@@ -12,6 +12,7 @@ mod latency;
 mod liveness;
 pub(crate) mod locks;
 mod nodes;
+mod periods;
 mod reason;
 mod run_record;
 mod standing;
@@ -178,6 +179,13 @@ pub(crate) fn judge(
     folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
     record.samples = std::mem::take(&mut timeline.samples);
     let judgement = verdict(scenario, &nodes, record, &measured);
+    // Only the page needs the periods, so the verdict stands without them.
+    if let Err(error) = periods::of(scenario, &nodes, record, &measured, &judgement).write(folder) {
+        tracing::warn!(
+            "cannot record the times of the findings: {}",
+            record::with_causes(&error)
+        );
+    }
     Ok((judgement, timeline))
 }
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
-use record::{Check, CheckName, Nanos, Observation};
+use record::{CheckName, Nanos, Observation};
 
-use super::{Facts, conclude};
+use super::{Facts, TimedCheck, conclude};
 use crate::analysis::attempts::{Attempts, NodeServices};
 use crate::analysis::writes::Writes;
 use crate::analysis::{Period, seconds};
@@ -40,7 +40,7 @@ fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
 }
 
 /// Reads are answered while the same majority is available; scans, watches and sessions while all nodes are.
-pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
+pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::ServesClients;
     let (mut watches, mut scans, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
     for observation in &facts.record.observations {
@@ -96,7 +96,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
     );
     let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
-    let missed: Vec<Check> = reads.into_iter().chain(auxiliary).collect();
+    let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
     let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();
     applies.then(|| conclude(name, missed.into_iter(), passed))
@@ -104,7 +104,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
 
 /// A node that no fault disturbs serves again what every node served before the first fault. Otherwise it at least refuses writes,
 /// instead of leaving them unanswered. Absent if clients did not use every node.
-pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
+pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     type Service = fn(&NodeServices) -> &Attempts;
     let services: [(Service, &str); 3] = [
         (|node| &node.reads, "answered no read"),
@@ -157,7 +157,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
     // Without groups, clients follow the leader, and ask other nodes only to find it.
     let why = "not all nodes answered at the same time before the first fault";
     (!facts.scenario.workload.groups.is_empty())
-        .then(|| name.check(record::CheckStatus::Skipped, why.to_owned()))
+        .then(|| name.check(record::CheckStatus::Skipped, why.to_owned()).into())
 }
 
 /// The result for the first outage of a service, if it had one.
@@ -167,7 +167,7 @@ fn outage(
     attempts: &Attempts,
     needs: Needs<'_>,
     what: &str,
-) -> Option<Check> {
+) -> Option<TimedCheck> {
     let outage = attempts.first_outage(&facts.during_load(needs), facts.limit, &facts.calm)?;
     Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
 }

@@ -17,6 +17,8 @@ mod pause_tests;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use record::effects::FaultEffect;
 use record::{Check, CheckName, CheckStatus, Nanos, Observation};
 
@@ -49,6 +51,18 @@ struct Facts<'a> {
     stalls: &'a [Stall],
 }
 
+/// The result of a check, with the period in which its deadline was missed.
+struct TimedCheck {
+    check: Check,
+    period: Option<Period>,
+}
+
+impl From<Check> for TimedCheck {
+    fn from(check: Check) -> TimedCheck {
+        TimedCheck { check, period: None }
+    }
+}
+
 /// The checks of a run whose load has run to its end; none if the scenario has no deadline.
 pub(super) fn checks(
     scenario: &Scenario,
@@ -70,20 +84,49 @@ pub(super) fn checks_until(
     let Some(facts) = Facts::new(scenario, nodes, record, measured) else {
         return Vec::new();
     };
-    let facts = Facts { end, ..facts };
-    let checks = [
-        Some(shards::extend(&facts, writes::check(&facts))),
-        clients::serves_clients(&facts),
-        clients::nodes_serve(&facts),
-        requests::check(&facts),
-        nodes::catches_up(&facts),
-        Some(nodes::elections_end(&facts)),
-    ];
+    let checks = of_load(&Facts { end, ..facts })
+        .into_iter()
+        .map(|timed| timed.check);
     // Without a fault, there was nothing to recover from.
     let says_something = |check: &Check| {
         !record.windows.is_empty() || !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped)
     };
-    checks.into_iter().flatten().filter(says_something).collect()
+    checks.filter(says_something).collect()
+}
+
+/// The period that each liveness violation names, by the name of its check.
+pub(super) fn overdue_periods(
+    scenario: &Scenario,
+    nodes: &[String],
+    record: &RunRecord,
+    measured: &Measured,
+) -> BTreeMap<String, Period> {
+    let Some(facts) = Facts::new(scenario, nodes, record, measured) else {
+        return BTreeMap::new();
+    };
+    let of_probes = record
+        .probes
+        .miss
+        .as_ref()
+        .map(|miss| services::judge(&facts, miss));
+    of_load(&facts)
+        .into_iter()
+        .chain(of_probes)
+        .filter(|timed| timed.check.status == CheckStatus::Liveness)
+        .filter_map(|timed| Some((timed.check.name, timed.period?)))
+        .collect()
+}
+
+fn of_load(facts: &Facts<'_>) -> Vec<TimedCheck> {
+    let checks = [
+        Some(shards::extend(facts, writes::check(facts))),
+        clients::serves_clients(facts),
+        clients::nodes_serve(facts),
+        requests::check(facts),
+        nodes::catches_up(facts),
+        Some(nodes::elections_end(facts)),
+    ];
+    checks.into_iter().flatten().collect()
 }
 
 impl<'a> Facts<'a> {
@@ -168,7 +211,14 @@ impl<'a> Facts<'a> {
 
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
     /// machine never ran for that long without a stall.
-    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> Check {
+    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> TimedCheck {
+        TimedCheck {
+            check: self.judge_miss(name, period, limit, what),
+            period: Some(period),
+        }
+    }
+
+    fn judge_miss(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> Check {
         let what = format!("{what} (limit {})", seconds(limit));
         if let Some(why) = self.blind_clients(name, period, limit) {
             return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));
@@ -209,7 +259,7 @@ impl<'a> Facts<'a> {
 }
 
 /// The most severe of the results for missed deadlines, or a pass.
-fn conclude(name: CheckName, missed: impl Iterator<Item = Check>, passed: String) -> Check {
-    let worst = missed.min_by_key(|check| check.status != CheckStatus::Liveness);
-    worst.unwrap_or_else(|| name.check(CheckStatus::Pass, passed))
+fn conclude(name: CheckName, missed: impl Iterator<Item = TimedCheck>, passed: String) -> TimedCheck {
+    let worst = missed.min_by_key(|timed| timed.check.status != CheckStatus::Liveness);
+    worst.unwrap_or_else(|| name.check(CheckStatus::Pass, passed).into())
 }

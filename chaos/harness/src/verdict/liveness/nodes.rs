@@ -1,9 +1,9 @@
 //! The checks `catches_up` and `elections_end`, which need samples of the nodes.
 
 use record::format::count;
-use record::{Check, CheckName, CheckStatus, Nanos};
+use record::{CheckName, CheckStatus, Nanos};
 
-use super::{Facts, conclude};
+use super::{Facts, TimedCheck, conclude};
 use crate::analysis::history::Events;
 use crate::analysis::lag::{Applied, Lag};
 use crate::analysis::recovery::Leaders;
@@ -16,7 +16,7 @@ const TENURES_PER_DEADLINE: Nanos = 4;
 
 /// Checks that an undisturbed node applies in time what another node has applied, while the load goes on. Absent if the nodes need not
 /// converge, and skipped if their indexes cannot be compared.
-pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
+pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::CatchesUp;
     facts.scenario.checks.converges.deadline()?;
     let samples = &facts.record.samples;
@@ -40,7 +40,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
         None
     };
     if let Some(why) = obstacle {
-        return endless_wait(facts).or_else(|| Some(name.check(CheckStatus::Skipped, why.to_owned())));
+        return endless_wait(facts).or_else(|| Some(name.check(CheckStatus::Skipped, why.to_owned()).into()));
     }
     let (limit, histories) = (facts.copy_limit, histories(facts));
     let lags = histories.iter().flat_map(|(period, leaders)| match leaders[..] {
@@ -115,7 +115,7 @@ fn lags<'a>(facts: &Facts<'a>, period: Period, leader: Option<&str>) -> Vec<Lag<
 }
 
 /// The result if several nodes went on leading without a fault. A store that has to settle gets that time too, to demote the old leader.
-fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<Check> {
+fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<TimedCheck> {
     let settle_time = facts.scenario.tolerance().settle_time.unwrap_or_default();
     let limit = facts.copy_limit + settle_time.as_nanos() as Nanos;
     let [old, .., new] = leaders else { return None };
@@ -133,7 +133,7 @@ fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<
 }
 
 /// The result if the wait for recovery after an episode timed out. The wait before the first episode shows that such a wait can succeed.
-fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
+fn endless_wait(facts: &Facts<'_>) -> Option<TimedCheck> {
     let wait = facts
         .record
         .episodes
@@ -163,11 +163,11 @@ fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
 }
 
 /// Checks that leader churn does not last a whole deadline while no fault begins or ends. Skipped without terms.
-pub(super) fn elections_end(facts: &Facts<'_>) -> Check {
+pub(super) fn elections_end(facts: &Facts<'_>) -> TimedCheck {
     let name = CheckName::ElectionsEnd;
     let mut unsupported = facts.record.unsupported_checks.iter();
     if let Some((_, why)) = unsupported.find(|(check, _)| *check == CheckName::OneLeaderPerTerm) {
-        return name.check(CheckStatus::Skipped, (*why).to_owned());
+        return name.check(CheckStatus::Skipped, (*why).to_owned()).into();
     }
     let (leaders, limit) = (Leaders::from_samples(&facts.record.samples), facts.limit);
     let tenure = limit / TENURES_PER_DEADLINE;

@@ -2,15 +2,15 @@
 
 use record::format::count;
 use record::requests::{Act, Request};
-use record::{Check, CheckName, CheckStatus};
+use record::{CheckName, CheckStatus};
 
-use super::{Facts, conclude};
+use super::{Facts, TimedCheck, conclude};
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::store::Assumption;
 
 /// No request is repeated in vain for a whole deadline while its needs are met. Absent if there was none.
-pub(super) fn check(facts: &Facts<'_>) -> Option<Check> {
+pub(super) fn check(facts: &Facts<'_>) -> Option<TimedCheck> {
     let requests = &facts.record.requests;
     let missed = requests.iter().filter_map(|request| overdue(facts, request));
     let done = requests.iter().filter(|request| request.is_done);
@@ -25,7 +25,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Option<Check> {
 }
 
 /// The result for a request that has missed its deadline.
-fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
+fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
     let node = request.node.as_str();
     let is_reference = facts.scenario.tolerance().is_reference;
     let (needs, limit) = match request.act {
@@ -52,14 +52,14 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
         Act::Replacement => format!("{node} was not replaced"),
     };
     let what = facts.although(&what, wait, needs);
-    let mut check = facts.missed(CheckName::RequestsFinish, wait, limit, &what);
+    let mut missed = facts.missed(CheckName::RequestsFinish, wait, limit, &what);
     let mut requests = facts.record.requests.iter();
     if !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
         && !requests.any(|other| other.act == request.act && other.is_done)
     {
-        check.status = CheckStatus::Inconclusive;
-        check.detail +=
+        missed.check.status = CheckStatus::Inconclusive;
+        missed.check.detail +=
             "; but no such request succeeded in this run, so its command in the store file may be wrong";
     }
-    Some(check)
+    Some(missed)
 }

@@ -2,7 +2,7 @@
 
 use record::{Check, CheckName, CheckStatus};
 
-use super::Facts;
+use super::{Facts, TimedCheck};
 use crate::analysis::seconds;
 use crate::fault::Needs;
 use crate::probes::{Miss, NodeService};
@@ -21,7 +21,7 @@ pub(in crate::verdict) fn extend(
     let probes = &record.probes;
     let missed = probes.miss.as_ref().and_then(|miss| {
         let facts = Facts::new(scenario, nodes, record, measured)?;
-        Some(judge(&facts, miss))
+        Some(judge(&facts, miss).check)
     });
     let has_failed = final_reads
         .as_ref()
@@ -47,14 +47,17 @@ pub(in crate::verdict) fn extend(
     Some(check)
 }
 
-fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
+/// The result for a service that a node has not given.
+pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
     let (name, record) = (CheckName::ServesAgain, facts.record);
     let is_damaged = |node: &String| record.errors.damage.covers(node, miss.period.until);
     let damaged = facts.nodes.iter().find(|node| is_damaged(node));
     if miss.is_wrong && damaged.is_none() {
         let node = miss.node.as_deref().unwrap_or("a node");
         let at = seconds(miss.period.until);
-        return name.check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why));
+        return name
+            .check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why))
+            .into();
     }
     let stretches = facts.availability.stretches(Needs::AllNodes).into_iter();
     let mut due = stretches.map(|stretch| stretch.within(miss.period));
@@ -65,9 +68,9 @@ fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
         _ if is_unproven_command(facts, miss) => "its command in the store file may be wrong".to_owned(),
         (Some(due), None) => {
             let what = facts.although(&miss.what(), due, Needs::AllNodes);
-            let mut check = facts.missed(name, due, miss.limit, &what);
-            check.detail += &format!("; the last attempt: {}", miss.why);
-            return check;
+            let mut missed = facts.missed(name, due, miss.limit, &what);
+            missed.check.detail += &format!("; the last attempt: {}", miss.why);
+            return missed;
         }
     };
     let (length, from) = (seconds(miss.period.length()), seconds(miss.period.from));
@@ -76,7 +79,7 @@ fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
         miss.what(),
         miss.why
     );
-    name.check(CheckStatus::Inconclusive, detail)
+    name.check(CheckStatus::Inconclusive, detail).into()
 }
 
 /// Whether the miss may be one of a transfer that nobody vouches for.

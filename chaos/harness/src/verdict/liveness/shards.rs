@@ -1,8 +1,8 @@
 //! The part of `recovers_within` for a store with shards: each of them has to take writes, and not just any.
 
-use record::{Check, CheckName, CheckStatus};
+use record::{CheckName, CheckStatus};
 
-use super::Facts;
+use super::{Facts, TimedCheck};
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 
@@ -16,8 +16,8 @@ pub(crate) struct ShardWait {
 }
 
 /// Extends the result for the store as a whole.
-pub(super) fn extend(facts: &Facts<'_>, mut whole: Check) -> Check {
-    if !facts.scenario.cluster.target.has_shards() || whole.status == CheckStatus::Liveness {
+pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
+    if !facts.scenario.cluster.target.has_shards() || whole.check.status == CheckStatus::Liveness {
         return whole;
     }
     let stretches = facts.during_load(Needs::Majority);
@@ -46,9 +46,9 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: Check) -> Check {
         );
         return facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
     }
-    whole.detail = format!(
+    whole.check.detail = format!(
         "at worst, {what}; for the first shard that served: {}",
-        whole.detail
+        whole.check.detail
     );
     whole
 }

@@ -87,7 +87,7 @@ fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos
     }
     let measured = measure(&scenario, &nodes, &mut record);
     let facts = Facts::new(&scenario, &nodes, &record, &measured).expect("it has a deadline");
-    writes::check(&Facts { writes, ..facts }).status
+    writes::check(&Facts { writes, ..facts }).check.status
 }
 
 pub(super) fn nodes() -> [String; 3] {

@@ -1,9 +1,9 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
 use record::format::count;
-use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
+use record::{CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
-use super::Facts;
+use super::{Facts, TimedCheck};
 use crate::analysis::recovery::Leaders;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
@@ -11,7 +11,7 @@ use crate::verdict::validity::PHASE_WRITES_MIN;
 
 /// After each fault, as soon as the same majority stays available, a new write is acknowledged within the deadline. While it is
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
-pub(super) fn check(facts: &Facts<'_>) -> Check {
+pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     let (windows, limit) = (&facts.record.windows, facts.limit);
     let stretches = facts.availability.stretches(Needs::Majority);
     let mut slowest: Option<(Period, &FaultWindow)> = None;
@@ -49,7 +49,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Check {
     let slowest = slowest.map(|(took, window)| (took.length(), window));
     let without_quorum = facts.availability.time_without_quorum(facts.end);
     let (status, detail) = recovered(windows, slowest, &unmeasured, limit, without_quorum);
-    CheckName::RecoversWithin.check(status, detail)
+    CheckName::RecoversWithin.check(status, detail).into()
 }
 
 /// The time from a fault to the next acknowledged write.

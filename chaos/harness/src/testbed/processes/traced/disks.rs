@@ -139,7 +139,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             }
             Some(failure) => {
                 process.excuse.retract(&failure);
-                self.errors.crashes.push(failure);
+                self.errors.add_crash(self.clock.now(), failure);
             }
             None if process.pid() != pid => return Ok(false),
             None if is_hit && self.on_disk_error() == OnDiskError::NeedsRestart => {
