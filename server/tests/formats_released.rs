@@ -1,5 +1,5 @@
-//! The data directories and backups of releases 002c904 and f5b1e0a1 serve all their keys: `formats/released/README.md` says how they
-//! were made. `formats_v2.rs` has release 6301846.
+//! The data directories and backups of releases 002c904, f5b1e0a1 and d67d1d04 serve all their keys: `formats/released/README.md` says
+//! how they were made. `formats_v2.rs` has release 6301846.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use crate::common::calls::serving_node;
 use crate::common::{Node, client, eventually, said, server, timed};
 use crate::formats_v2::{stored, unpack};
 
-const RELEASES: [&str; 2] = ["002c904", "f5b1e0a1"];
+const RELEASES: [&str; 3] = ["002c904", "f5b1e0a1", "d67d1d04"];
 
 fn copy_of(release: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
