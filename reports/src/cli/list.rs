@@ -203,7 +203,7 @@ fn latencies(load: &Load) -> Option<&Percentiles> {
     total.response.as_ref().or(total.service.as_ref())
 }
 
-/// The target in the configuration, or else the store, the only endpoint, or the number of nodes.
+/// The target in the configuration, or else the store of a user's file, the only endpoint, or the number of nodes.
 fn target(manifest: &Manifest) -> Option<String> {
     if let Some(target) = manifest
         .configuration
@@ -212,7 +212,10 @@ fn target(manifest: &Manifest) -> Option<String> {
     {
         return Some(target.to_owned());
     }
-    if let Some(store) = manifest.store() {
+    if let Some(store) = manifest
+        .store()
+        .filter(|_| crate::view::has_store_file(&manifest.configuration))
+    {
         return Some(store);
     }
     match manifest.nodes.as_slice() {

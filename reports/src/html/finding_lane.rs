@@ -46,7 +46,7 @@ pub(super) fn figure(marks: &[Mark], time: &TimeAxis) -> Option<Figure> {
         how_to_read: html! {
             "One row per finding. A line is a moment: that of the operation which is marked in the proof, of the last commit in a proof \
              of transactions, or at which the run noticed a failure. A proof shows one case, and further cases have no line. A bar is a \
-             period: in which a service was overdue, in which writes were acknowledged and later lost, or in which the nodes were checked \
+             period: in which a service was awaited, in which writes were acknowledged and later lost, or in which the nodes were checked \
              after the load. The first row is repeated in the charts below."
         },
         table: Table {

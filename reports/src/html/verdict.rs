@@ -111,6 +111,10 @@ fn lost_writes(lost: u64, all: u64, rest: &str) -> Markup {
 
 /// Text in which names of settings stand between backticks.
 pub(super) fn with_code(text: &str) -> Markup {
+    // A store's own text may have a lone backtick.
+    if text.matches('`').count() % 2 == 1 {
+        return html! { (text) };
+    }
     html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 

@@ -66,12 +66,12 @@ impl Mark {
         times.clone().min().zip(times.max())
     }
 
-    /// The times in words: `overdue from 2.000 s to 7.100 s`.
+    /// The times in words: `waited from 2.000 s to 7.100 s`.
     pub(crate) fn when(&self) -> String {
         let kinds = self.periods.chunk_by(|one, next| one.kind == next.kind);
         let periods = kinds.map(|periods| {
             let what = match periods[0].kind {
-                PeriodKind::Overdue => "overdue",
+                PeriodKind::Overdue => "waited",
                 PeriodKind::LostWrites => "lost writes acknowledged",
                 PeriodKind::Noticed => "noticed",
                 PeriodKind::AfterLoad => "checked after the load",

@@ -1,14 +1,17 @@
 //! Lines that repeat: equal ones, and those that differ only in times, durations, counts and ids.
 //!
-//! Lines about different nodes, terms or percentiles are no repeats.
+//! Lines with different terms, percentiles or node names such as `n2` are no repeats.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 /// The units that belong to the number before them, so that `900 ms` is like `1.2 s`.
 const UNITS: [&str; 5] = ["ns", "µs", "ms", "s", "min"];
 /// The words after which a number distinguishes lines.
 const TERMS: [&str; 2] = ["term", "epoch"];
+
+/// Up to this many variants of a log line are all shown: they may be about different nodes, which a store names by id or address.
+const VARIANTS_SHOWN_MAX: usize = 4;
 
 /// A word of a line, or what stands between two words.
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +32,19 @@ pub(crate) fn grouped<T, K: Eq + Hash>(
         match groups.get_mut(place) {
             Some(group) => group.push(item),
             None => groups.push(vec![item]),
+        }
+    }
+    groups
+}
+
+/// The lines of a log, each with its repeats.
+pub(crate) fn of_lines<T>(lines: Vec<T>, text: impl Fn(&T) -> &str) -> Vec<Vec<T>> {
+    let mut groups = Vec::new();
+    for similar in grouped(lines, |line| pattern(text(line))) {
+        if HashSet::<&str>::from_iter(similar.iter().map(&text)).len() > VARIANTS_SHOWN_MAX {
+            groups.push(similar);
+        } else {
+            groups.extend(grouped(similar, |line| text(line).to_owned()));
         }
     }
     groups
@@ -89,6 +105,16 @@ fn is_name(word: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_few_variants_of_a_log_line_stay_apart() {
+        let votes = ["8e9e", "b71f", "8e9e"].map(|id| format!("voted for {id} at term 3"));
+        let lines = votes
+            .into_iter()
+            .chain((1..=5).map(|time| format!("took {time} ms")));
+        let groups = of_lines(lines.collect(), String::as_str);
+        assert_eq!(Vec::from_iter(groups.iter().map(Vec::len)), [2, 1, 5]);
+    }
 
     #[test]
     fn repeats_differ_only_in_numbers_and_ids() {

@@ -5,7 +5,7 @@
 name: postgres
 install: apt-get install postgresql patroni etcd-server python3-etcd
 # Its version is that of the server, which Debian keeps outside of the search path.
-version: [psql, --version]
+version: [sh, -c, 'exec "$(command -v initdb || ls -v /usr/lib/postgresql/*/bin/initdb | tail -n 1)" --version']
 ports: [server, patroni, etcd, etcd-peer]
 
 # `dcs` is the interface of etcd, by the name of its section in the configuration of Patroni. `isolation` is the level of transactions.

@@ -70,7 +70,7 @@ pub(super) fn select(
     let (candidates, total) = candidates(path, growth, course)?;
     let mut turns = BTreeMap::<Nanos, usize>::new();
     let mut ranked = Vec::new();
-    for group in repeats::grouped(candidates, |one| repeats::pattern(&one.text)) {
+    for group in repeats::of_lines(candidates, |one| &one.text) {
         let event = group[0].place.event;
         let turn = turns.entry(event).or_default();
         ranked.push((*turn, group));
