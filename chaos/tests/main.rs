@@ -13,6 +13,7 @@ mod exit_codes;
 mod facade;
 mod first_hour;
 mod hunt;
+mod judged_again;
 mod kubernetes_answers;
 mod latency;
 mod memory;

@@ -22,7 +22,8 @@
 //! * [`clients`]: watches, scans and sessions that run beside the load; `locks` and `transactions`: further clients beside it.
 //! * `probes`: asks each node for each service, after the last healing and before restarts.
 //! * `analysis`: anomalies and their excuses, recovery times and situations; `verdict` combines them with the results of the [`checker`].
-//! * [`runner`]: one run from start to verdict. It heals all faults and leaves no processes behind.
+//!   It judges the record of a run, which it also writes to the run folder and reads back.
+//! * [`runner`]: one run from start to verdict. It only observes, heals all faults and leaves no processes behind.
 //! * `doctor`: checks a store file against its store, step by step and before the load of every run.
 //! * [`sim`]: the same scenario on the server's own code in one thread, deterministic for each seed.
 //! * [`suite`]: results over many runs; [`symptom`]: whether two runs failed in the same way; [`shrink`]: the
@@ -68,3 +69,5 @@ pub mod syntax;
 mod testbed;
 mod transactions;
 mod verdict;
+
+pub use verdict::folder::verdict_of_folder;

@@ -23,7 +23,7 @@ pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const STALL_MIN: Duration = Duration::from_millis(250);
 
 /// A period in which a machine made no progress.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stall {
     pub(crate) from: Nanos,
     pub(crate) to: Nanos,

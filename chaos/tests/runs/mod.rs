@@ -58,6 +58,32 @@ pub(crate) fn printed(output: &Output, code: i32) -> String {
     printed
 }
 
+/// Asserts that the record of a run gives its whole verdict again: in another directory, without `verdict.json`, and without any variable.
+pub(crate) fn assert_judged_alike(run: &Path) {
+    let copy = tempfile::tempdir().unwrap();
+    for file in fs::read_dir(run).unwrap().flatten() {
+        if file.path().is_file() && file.file_name() != "verdict.json" {
+            fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
+        }
+    }
+    let output = chaos(&["check", ".", "--json"])
+        .current_dir(copy.path())
+        .env_clear()
+        .output()
+        .unwrap();
+    let parse = |json: &[u8]| {
+        serde_json::from_slice::<serde_json::Value>(json).unwrap_or_else(|_| panic!("{output:?}"))
+    };
+    let (recorded, judged) = (
+        parse(&fs::read(run.join("verdict.json")).unwrap()),
+        parse(&output.stdout),
+    );
+    assert!(
+        recorded == judged,
+        "the run gave\n{recorded:#}\nbut its record gives\n{judged:#}"
+    );
+}
+
 /// A temporary directory for one run and its scenario.
 pub(crate) struct Scratch {
     pub(crate) folder: tempfile::TempDir,
@@ -140,10 +166,17 @@ impl Scratch {
             .status
     }
 
+    /// Runs a scenario. If that gives a verdict, the run folder has to give it too.
     pub(crate) fn run(&self, scenario: &str, more: &[&str]) -> Output {
         let out = self.out().display().to_string();
         let arguments = [&["run", scenario, "--out", &out], more].concat();
-        chaos(&arguments).output().unwrap()
+        let has_verdict = || self.out().join("verdict.json").is_file();
+        let is_new = !has_verdict();
+        let output = chaos(&arguments).output().unwrap();
+        if is_new && has_verdict() {
+            assert_judged_alike(&self.out());
+        }
+        output
     }
 
     pub(crate) fn verdict(&self) -> Verdict {

@@ -8,7 +8,7 @@ use reports::with_causes;
 use serde::{Deserialize, Serialize};
 
 use super::upload::Piece;
-use crate::node::{ExternalStore, NodeConfig, NodeError, NodeRequest, NodeResponse};
+use crate::node::{ExternalStore, LateStart, NodeConfig, NodeError, NodeRequest, NodeResponse};
 use crate::store::{Settings, Store};
 
 /// A request to a host, with the type of its result.
@@ -134,6 +134,11 @@ pub(crate) enum NodeFailure {
         waited: Duration,
         log: PathBuf,
     },
+    LateStart {
+        node: String,
+        program: String,
+        late: LateStart,
+    },
     /// The node is to blame.
     Crash(String),
     Segfault(String),
@@ -145,6 +150,24 @@ impl NodeFailure {
     pub(super) fn new(error: NodeError, folder: &Path) -> NodeFailure {
         let here = format!("{}/", folder.display());
         let relocated = |text: String| text.replace(&here, "nodes/");
+        if let NodeError::Spawn {
+            node,
+            program,
+            source,
+        } = &error
+            && let Some(late) = LateStart::behind(source)
+        {
+            return NodeFailure::LateStart {
+                node: node.clone(),
+                program: program.clone(),
+                late: LateStart {
+                    limit: late.limit,
+                    missing: relocated(late.missing.clone()),
+                    log: relocated(late.log.display().to_string()).into(),
+                    tail: relocated(late.tail.clone()),
+                },
+            };
+        }
         match error {
             NodeError::NotReady {
                 node,
@@ -182,6 +205,7 @@ impl NodeFailure {
                 waited,
                 log,
             },
+            NodeFailure::LateStart { node, program, late } => late.of(format!("{node} on {host}"), program),
             NodeFailure::Crash(what) => on_host(what, true),
             NodeFailure::Segfault(what) => NodeError::Segfault(Box::new(on_host(what, true))),
             NodeFailure::Other(what) => on_host(what, false),

@@ -23,11 +23,12 @@ mod throughput;
 pub(crate) mod writes;
 
 use record::{FaultWindow, Nanos};
+use serde::{Deserialize, Serialize};
 
 pub(crate) use coverage::coverage;
 
 /// A part of a run. It is empty if `until` is before `from`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Period {
     /// The start of the period.
     pub(crate) from: Nanos,

@@ -102,7 +102,7 @@ enum Command {
     ///
     /// Exit code 4 if the failure does not occur again.
     Shrink(shrink::ShrinkArgs),
-    /// Check a saved history.
+    /// Judge a recorded run again, or check a saved history.
     Check(check::CheckArgs),
     /// Start a cluster, print its endpoints, and keep it running.
     Up(up::UpArgs),

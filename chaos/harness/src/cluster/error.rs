@@ -9,7 +9,7 @@ use loadgen::target::{LocalError, Ports};
 use super::hosts::THIS_MACHINE;
 use super::{DiskError, Exit};
 use crate::agent::AgentError;
-use crate::node::{NodeError, START_LIMIT};
+use crate::node::{LateStart, NodeError, failed_start};
 use crate::proxy::ProxyError;
 use crate::store::StoreError;
 
@@ -33,8 +33,8 @@ pub enum ClusterError {
     /// The store cannot be started on this machine.
     #[error(transparent)]
     Local(LocalError),
-    /// The process of a node could not be started.
-    #[error("cannot start node {node} ({program}): {source}")]
+    /// The process of a node could not be started, or did not get ready within the time that its store file allows.
+    #[error("{}", failed_start(node, program, source))]
     Spawn {
         /// The node's name.
         node: String,
@@ -296,7 +296,7 @@ impl ClusterError {
             ClusterError::EndedEarly { exit, .. } => !exit.blames_surroundings(),
             ClusterError::NotReady { .. } | ClusterError::OutOfMemory { .. } => true,
             ClusterError::OnHost { is_crash, .. } => *is_crash,
-            _ => false,
+            _ => self.may_wait_for_peers(),
         }
     }
 
@@ -307,7 +307,7 @@ impl ClusterError {
 
     /// Whether this is a late start by the `ready` of a store file, which may need other nodes. The probe of a port does not.
     pub(crate) fn may_wait_for_peers(&self) -> bool {
-        matches!(self, ClusterError::Crashed { what, .. } | ClusterError::OnHost { what, is_crash: true, .. } if what.contains(START_LIMIT))
+        matches!(self, ClusterError::Spawn { source, .. } if LateStart::behind(source).is_some())
     }
 }
 

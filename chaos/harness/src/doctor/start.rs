@@ -13,6 +13,7 @@ use super::finding::{Finding, Row};
 use super::ports::PortWatch;
 use super::{ProgressSink, seconds};
 use crate::cluster::{Cluster, ClusterConfig, ClusterError};
+use crate::node::LateStart;
 use crate::store::NodeOptions;
 
 /// Step 1. The file itself is valid, or it would not have been read.
@@ -115,6 +116,10 @@ pub(super) fn explain(
         ClusterError::Crashed { node, what, .. } | ClusterError::Process { node, what } => {
             (node, format!("{node}: {what}"), SEE_THE_LOG)
         }
+        ClusterError::Spawn { node, source, .. } => match LateStart::behind(source) {
+            Some(late) => (node, format!("{node}: {}", late.what()), SEE_THE_LOG),
+            None => return Finding::new(error.to_string()),
+        },
         other => return Finding::new(other.to_string()),
     };
     let finding = Finding::new(what);

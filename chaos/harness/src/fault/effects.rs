@@ -10,7 +10,7 @@ use super::Fault;
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
 use crate::syntax::Links;
-use crate::testbed::{ENDED_AFTER_ERROR, KEPT_RUNNING, LOST_FAILED_SYNC, NOTHING_UNSYNCED};
+use crate::testbed::Deviation;
 
 /// With no more delay than this for each message or sync, a replica stays within the lag that every excuse allows for.
 const UNBLOCKED_DELAY_MAX: Duration = Duration::from_millis(250);
@@ -124,7 +124,7 @@ impl Fault {
     }
 
     /// What this fault did to the targets of `window`, under a load of so many bytes a second.
-    pub(crate) fn effect(&self, window: &FaultWindow, load: u64) -> FaultEffect {
+    pub(crate) fn effect(&self, window: &FaultWindow, deviations: &[Deviation], load: u64) -> FaultEffect {
         let effects = self.node_effects();
         let process = match effects.process {
             Process::Runs if effects.data == Data::Kept => OnProcess::Ran,
@@ -159,24 +159,36 @@ impl Fault {
             _ if only_delays => Closes::Never,
             _ => Closes::AtChanges,
         };
-        as_observed(effect, effects, window)
+        as_observed(effect, effects, window, deviations)
     }
 }
 
-/// The intended effect, corrected by what the fault has done to disks.
-fn as_observed(intended: FaultEffect, effects: NodeEffects, window: &FaultWindow) -> FaultEffect {
-    let says = |words| window.evidence.iter().any(|one| one.what.contains(words));
-    let mut effect = intended.as_observed(window);
-    if says(LOST_FAILED_SYNC) {
+/// The intended effect, corrected by what the fault was seen to do.
+fn as_observed(
+    mut effect: FaultEffect,
+    effects: NodeEffects,
+    window: &FaultWindow,
+    deviations: &[Deviation],
+) -> FaultEffect {
+    let has = |deviation| deviations.contains(&deviation);
+    if effect.data == OnData::UnsyncedDropped
+        && window.evidence.iter().any(|one| !one.effective && !one.neutral)
+    {
+        effect.data = OnData::Kept;
+    }
+    if has(Deviation::KilledAfterSigterm) {
+        effect.process = OnProcess::Killed;
+    }
+    if has(Deviation::LostFailedSync) {
         effect.data = OnData::Damaged;
-    } else if effects.cuts_power && says(NOTHING_UNSYNCED) {
+    } else if effects.cuts_power && has(Deviation::NothingUnsynced) {
         effect.data = OnData::Kept;
     } else if effects.cuts_power && window.evidence.iter().any(|one| one.effective) {
         // Even if another target was not running.
         effect.data = OnData::UnsyncedDropped;
-    } else if effects.fails_calls && says(ENDED_AFTER_ERROR) {
+    } else if effects.fails_calls && has(Deviation::EndedAfterError) {
         (effect.process, effect.closes) = (OnProcess::Killed, Closes::AnyTime);
-    } else if effects.fails_calls && says(KEPT_RUNNING) {
+    } else if effects.fails_calls && has(Deviation::KeptRunning) {
         (effect.process, effect.closes) = (OnProcess::Ran, Closes::AnyTime);
     }
     effect

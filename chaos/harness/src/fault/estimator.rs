@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::syntax::Span;
 
 /// Some stores start at once, and wait half a minute before they replace a leader.
@@ -12,8 +14,9 @@ const MEASURED_FACTOR: u32 = 4;
 pub(crate) const FAILOVERS_PER_DEADLINE: u32 = 20;
 
 /// A time limit, and where it comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Deadline {
+    #[serde(with = "crate::syntax::nanos")]
     pub(crate) limit: Duration,
     /// Completes "the deadline is …".
     pub(crate) why: String,

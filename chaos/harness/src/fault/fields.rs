@@ -91,10 +91,10 @@ macro_rules! fields {
         $([listed only] $(#[$($only_meta:tt)*])* $only:ident: $only_type:ty,)?
     ) => {
         $(#[doc = $about])*
-        #[derive(Debug, Clone, PartialEq)]
+        #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
         pub struct $name {
-            $($field: $type,)*
-            $($only: $only_type,)?
+            $($(#[$($meta)*])* $field: $type,)*
+            $($(#[$($only_meta)*])* $only: $only_type,)?
         }
 
         impl $crate::fault::fields::Fields for $name {

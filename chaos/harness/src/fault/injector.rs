@@ -14,7 +14,9 @@ use super::{Fault, InjectedFault, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
-use crate::testbed::{Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of, neutral_evidence};
+use crate::testbed::{
+    Deviation, Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of, neutral_evidence,
+};
 
 /// How long healing may take after a run: a new node may have to wait for three membership changes of up to ten seconds each.
 pub(super) const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
@@ -33,6 +35,8 @@ pub(crate) struct Injector {
     windows: Vec<(usize, FaultWindow)>,
     /// Damage that a node read without reporting it, one sentence each.
     overlooked: Vec<String>,
+    /// Each with the index of its fault in the plan.
+    deviations: Vec<(usize, Deviation)>,
 }
 
 #[derive(Clone)]
@@ -79,6 +83,7 @@ impl Injector {
             active: Vec::new(),
             windows: Vec::new(),
             overlooked: Vec::new(),
+            deviations: Vec::new(),
         }
     }
 
@@ -270,6 +275,7 @@ impl Injector {
         };
         let Injection {
             evidence,
+            deviations,
             overlooked,
             took_effect,
             waited,
@@ -277,6 +283,8 @@ impl Injector {
             ..
         } = injection;
         self.overlooked.extend(overlooked);
+        self.deviations
+            .extend(deviations.into_iter().map(|one| (active.plan_index, one)));
         if testbed.is_proving(active.plan_index) {
             self.unproven.insert(active.plan_index);
         }
@@ -316,6 +324,8 @@ impl Injector {
                 continue;
             };
             window.evidence.extend(proof.evidence);
+            self.deviations
+                .extend(proof.deviations.into_iter().map(|one| (proof.number, one)));
             // Healing waits for the proof of the injection.
             match (proof.result, window.healing) {
                 _ if is_renewed => {}
@@ -500,6 +510,11 @@ impl Injector {
                 return failed;
             }
         }
+    }
+
+    /// How the faults have deviated from their kinds, each with the index of its fault in the plan.
+    pub(crate) fn take_deviations(&mut self) -> Vec<(usize, Deviation)> {
+        std::mem::take(&mut self.deviations)
     }
 
     /// Damage that no node reported, one sentence each.

@@ -66,7 +66,8 @@ macro_rules! faults {
         $(mod $module;)*
 
         /// A kind of fault with its own fields. A [`ListedFault`] or a step of an episode adds the target and the timing.
-        #[derive(Debug, Clone, PartialEq)]
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
         #[expect(missing_docs, reason = "documented in the file of each kind")]
         pub enum Fault {
             $($kind($module::$kind),)*

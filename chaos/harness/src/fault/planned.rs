@@ -3,15 +3,19 @@
 use std::fmt;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::{Fault, needs_leader};
 use crate::syntax::{Condition, Span, Target};
 
 /// One injection of a fault.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PlannedFault {
     /// When to inject the fault, from the start of the load.
+    #[serde(with = "crate::syntax::nanos")]
     pub at: Duration,
     /// How long until the fault is healed, or at most that long with `until`. Zero for faults without a duration.
+    #[serde(with = "crate::syntax::nanos")]
     pub length: Duration,
     /// After `at`, the injection waits for this condition.
     pub when: Option<Condition>,

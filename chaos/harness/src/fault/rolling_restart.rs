@@ -9,7 +9,7 @@ use crate::store::Capability;
 use crate::syntax::{Span, Spanned, Target, Time};
 
 /// Restarts all nodes, one after the other.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct RollingRestart {
     between: Spanned<Span>,
 }

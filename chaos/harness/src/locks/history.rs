@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use record::{Event, EventKind, Function, Nanos, RecordError, RunFolder, Value};
-use serde::Serialize;
+use record::{Event, EventKind, Function, LineReader, Nanos, RecordError, RunFolder, Value};
+use serde::de::Error as _;
+use serde::{Deserialize, Serialize};
 
-const FILE: &str = "locks.jsonl";
+pub(crate) const LOCKS_FILE: &str = "locks.jsonl";
 const FORMAT: u32 = 1;
 
 /// One attempt to acquire or release a lock at one node.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct LockOperation {
     pub(crate) client: u32,
     pub(crate) f: Function,
@@ -24,7 +25,7 @@ pub(crate) struct LockOperation {
     pub(crate) outcome: LockOutcome,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub(crate) enum LockOutcome {
     /// `ttl` is the one that was asked for, unless the store has named another.
@@ -100,5 +101,30 @@ pub(crate) fn write_history(
         serde_json::to_writer(&mut text, operation).expect("an operation is plain data");
         text.push(b'\n');
     }
-    folder.write_file(FILE, &text).map(drop)
+    folder.write_file(LOCKS_FILE, &text).map(drop)
+}
+
+/// The operations in a run folder, without a last line that is torn. There are none without the file.
+pub(crate) fn read_history(folder: &RunFolder) -> Result<Vec<LockOperation>, RecordError> {
+    let (path, mut operations) = (folder.file(LOCKS_FILE), Vec::new());
+    if !path.is_file() {
+        return Ok(operations);
+    }
+    for (line, value) in (1..).zip(LineReader::<serde_json::Value>::open(&path)?) {
+        let (value, invalid) = (value?, |source| RecordError::Line {
+            path: path.clone(),
+            line,
+            source,
+        });
+        if line > 1 {
+            operations.push(serde_json::from_value(value).map_err(invalid)?);
+        } else if value["format"] != FORMAT {
+            let why = format!(
+                "its `format` is {}, and this version reads {FORMAT}",
+                value["format"]
+            );
+            return Err(invalid(serde_json::Error::custom(why)));
+        }
+    }
+    Ok(operations)
 }

@@ -4,4 +4,4 @@ mod clients;
 mod history;
 
 pub(crate) use clients::LockClients;
-pub(crate) use history::{LockOperation, LockOutcome, write_history};
+pub(crate) use history::{LOCKS_FILE, LockOperation, LockOutcome, read_history, write_history};

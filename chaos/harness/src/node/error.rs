@@ -6,11 +6,53 @@ use std::time::Duration;
 
 use hosts::place::AgentError;
 use loadgen::target::{Exit, LocalError};
+use serde::{Deserialize, Serialize};
 
 use crate::store::StoreError;
 
-/// Marks the message about a node of a store file that runs, but is not ready in time. Agents pass that error on as text.
-pub(crate) const START_LIMIT: &str = "(`node.starts_within`)";
+/// A node of a store file runs, but was not ready in time. It is the source of the error that its start fails with.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{}; from {}: {tail}", self.what(), log.display())]
+pub(crate) struct LateStart {
+    pub(crate) limit: Duration,
+    /// Why the last try of `ready` has failed.
+    pub(crate) missing: String,
+    pub(crate) log: PathBuf,
+    /// The errors in the log, and its last lines.
+    pub(crate) tail: String,
+}
+
+impl LateStart {
+    /// The error of this node, which runs `program`.
+    pub(crate) fn of(self, node: String, program: String) -> NodeError {
+        let source = io::Error::new(io::ErrorKind::TimedOut, self);
+        NodeError::Spawn {
+            node,
+            program,
+            source,
+        }
+    }
+
+    /// The late start, if that is the source of a failed start.
+    pub(crate) fn behind(source: &io::Error) -> Option<&LateStart> {
+        source.get_ref()?.downcast_ref()
+    }
+
+    pub(crate) fn what(&self) -> String {
+        format!(
+            "was not ready within {:?} (`node.starts_within`): {}",
+            self.limit, self.missing
+        )
+    }
+}
+
+/// The message about a node that has not started, or not in time.
+pub(crate) fn failed_start(node: &str, program: &str, source: &io::Error) -> String {
+    match LateStart::behind(source) {
+        Some(late) => format!("node {node} {late}"),
+        None => format!("cannot start node {node} ({program}): {source}"),
+    }
+}
 
 /// Why an operation on a node has failed. The public `ClusterError` has variants of the same names, and documents their fields.
 #[derive(Debug, thiserror::Error)]
@@ -19,7 +61,7 @@ pub(crate) enum NodeError {
     Store(#[from] StoreError),
     #[error(transparent)]
     Local(LocalError),
-    #[error("cannot start node {node} ({program}): {source}")]
+    #[error("{}", failed_start(node, program, source))]
     Spawn {
         node: String,
         program: String,
@@ -122,7 +164,11 @@ impl NodeError {
             }
             NodeError::OnHost { is_crash, .. } => *is_crash,
             NodeError::Segfault(crash) => crash.is_crash(),
-            _ => false,
+            _ => self.is_late_start(),
         }
+    }
+
+    pub(super) fn is_late_start(&self) -> bool {
+        matches!(self, NodeError::Spawn { source, .. } if LateStart::behind(source).is_some())
     }
 }

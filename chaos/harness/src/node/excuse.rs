@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use serde::{Deserialize, Serialize};
+
 use super::NodeError;
 
 /// Whether a node may fail, and how it has failed. Clones share the state.
@@ -9,7 +11,8 @@ use super::NodeError;
 pub(crate) struct Excuse(Arc<Mutex<State>>);
 
 /// Why a node may fail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum Cause {
     Removal,
     Damage,
@@ -91,14 +94,15 @@ impl Excuse {
         let mut state = self.lock();
         let may_exit = state.expects_disk_errors && !matches!(error, Segfault(_));
         if let Some(cause) = may_exit.then_some(Cause::DiskError).or(state.cause)
-            && matches!(
-                error,
-                Crashed { .. }
-                    | Segfault(_)
-                    | EndedEarly { .. }
-                    | NotReady { .. }
-                    | OnHost { is_crash: true, .. }
-            )
+            && (error.is_late_start()
+                || matches!(
+                    error,
+                    Crashed { .. }
+                        | Segfault(_)
+                        | EndedEarly { .. }
+                        | NotReady { .. }
+                        | OnHost { is_crash: true, .. }
+                ))
         {
             state.failure = Some(error.to_string());
             state.all_failures.push((cause, error.to_string()));

@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use loadgen::{Workload, WorkloadConfig};
 use record::Nanos;
+use serde::{Deserialize, Serialize};
 
 use self::attempts::{Failed, Written};
 pub(crate) use self::clients::{ProbeClients, Reply};
@@ -42,7 +43,8 @@ const PAUSES_PER_DEADLINE: Nanos = 20;
 const TIMEOUTS_PER_DEADLINE: u32 = 4;
 
 /// What a node may owe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum NodeService {
     Write,
     Watch,
@@ -224,7 +226,8 @@ impl<C> Prober<C> {
         let mut is_repeated = false;
         loop {
             // The last attempt begins after the deadline, so that a store has all of it.
-            let is_last = testbed.now() > from + limit;
+            let began = testbed.now();
+            let is_last = began > from + limit;
             let Err(Failed { why, is_wrong }) = self.attempt(testbed, service, node, is_repeated).await
             else {
                 return Ok(());
@@ -232,17 +235,21 @@ impl<C> Prober<C> {
             if !is_wrong && !testbed.wait_until(testbed.now() + pause).await {
                 return Err(Ended);
             }
+            let miss = |until| Miss {
+                service,
+                node: node.map(|node| testbed.name(node)),
+                period: Period { from, until },
+                limit,
+                why,
+                is_wrong,
+            };
             if is_wrong || is_last {
-                let until = testbed.now();
-                self.report.miss = Some(Miss {
-                    service,
-                    node: node.map(|node| testbed.name(node)),
-                    period: Period { from, until },
-                    limit,
-                    why,
-                    is_wrong,
-                });
+                self.report.miss = Some(miss(testbed.now()));
                 return Err(Ended);
+            }
+            let slowest = &mut self.report.slowest;
+            if began - from > slowest.as_ref().map_or(0, |slowest| slowest.period.length()) {
+                *slowest = Some(miss(began));
             }
             (pause, is_repeated) = ((2 * pause).min(limit / PAUSES_PER_DEADLINE).max(PAUSE_MIN), true);
         }

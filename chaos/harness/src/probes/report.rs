@@ -2,17 +2,18 @@
 
 use record::Nanos;
 use record::format::{count, count_all};
+use serde::{Deserialize, Serialize};
 
 use super::{NodeService, ProbePlan};
 use crate::analysis::Period;
 
 /// The results of all rounds.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ProbeReport {
     services: Vec<NodeService>,
-    left_out: Vec<(NodeService, &'static str)>,
+    left_out: Vec<(NodeService, String)>,
     /// The nodes that a round has left out, each with the reason.
-    skipped: Vec<(String, &'static str)>,
+    skipped: Vec<(String, String)>,
     /// The complete rounds before episodes.
     pub(super) earlier_rounds: usize,
     /// When the round after the last healing began.
@@ -20,10 +21,12 @@ pub(crate) struct ProbeReport {
     /// Absent unless that round is complete.
     pub(crate) last_round: Option<Shown>,
     pub(crate) miss: Option<Miss>,
+    /// The probe that has failed for longest within its deadline, up to the start of an attempt. A shorter deadline makes it a miss.
+    pub(crate) slowest: Option<Miss>,
 }
 
 /// What the nodes have shown in a complete round.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Shown {
     pub(super) nodes: usize,
     /// Whether no node was left out.
@@ -34,7 +37,7 @@ pub(crate) struct Shown {
 }
 
 /// A service that was not given.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Miss {
     pub(crate) service: NodeService,
     /// Absent if any node could have given it.
@@ -88,13 +91,17 @@ impl ProbeReport {
     pub(super) fn of(plan: &ProbePlan) -> ProbeReport {
         ProbeReport {
             services: plan.services.clone(),
-            left_out: plan.left_out.clone(),
+            left_out: plan
+                .left_out
+                .iter()
+                .map(|&(service, why)| (service, why.to_owned()))
+                .collect(),
             ..ProbeReport::default()
         }
     }
 
     pub(super) fn skip(&mut self, node: String, why: &'static str) {
-        let skipped = (node, why);
+        let skipped = (node, why.to_owned());
         if !self.skipped.contains(&skipped) {
             self.skipped.push(skipped);
         }

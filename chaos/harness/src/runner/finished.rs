@@ -10,7 +10,8 @@ use reports::{JudgedRun, with_causes};
 use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
-use crate::verdict::{self, Exploration, Judgement, RunRecord};
+use crate::verdict::folder::{Unfinished, write_record};
+use crate::verdict::{self, CheckOptions, Exploration, Judgement, RunRecord};
 
 /// A run that has its verdict.
 pub(crate) struct Finished {
@@ -28,7 +29,7 @@ pub(crate) struct Finished {
 }
 
 impl Finished {
-    /// Checks what an engine has recorded, and writes the results.
+    /// Writes the record of an engine, has it judged, and writes the results.
     pub(super) fn judge(
         run: &Run<'_>,
         mut manifest: Manifest,
@@ -42,26 +43,22 @@ impl Finished {
         let (Judgement { verdict, anomalies }, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
-                let (judgement, timeline) = verdict::judge(run.scenario, folder, &mut manifest, &mut record)?;
-                results.timeline = Some(timeline);
+                record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
+                record.is_external = manifest.is_external();
+                results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
+                let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
                 (judgement, Some(record))
             }
             Err(failure) => {
                 manifest.partial = failure.is_interrupt();
-                let verdict = Verdict {
-                    outcome: if manifest.partial {
-                        Outcome::Interrupted
-                    } else {
-                        Outcome::Error
-                    },
-                    reason: with_causes(&failure),
-                    checks: Vec::new(),
+                let unfinished = Unfinished {
+                    interrupted: manifest.partial,
+                    error: with_causes(&failure),
                 };
-                let anomalies = Vec::new();
-                (Judgement { verdict, anomalies }, None)
+                unfinished.write(folder, &manifest)?;
+                (unfinished.judgement(), None)
             }
         };
-        folder.write_manifest(&manifest)?;
         folder.write_verdict_with(&verdict, &anomalies)?;
         let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
         let exploration = record.as_ref().map(explore).unwrap_or_default();

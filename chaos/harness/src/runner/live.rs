@@ -145,14 +145,11 @@ async fn start_and_drive(
             .expect("a run shuts its cluster down once");
     }
     match result {
-        Ok(mut record) => {
-            errors.notes.append(&mut record.errors.notes);
-            Ok(RunRecord {
-                errors,
-                file_operations,
-                ..record
-            })
-        }
+        Ok(record) => Ok(RunRecord {
+            errors,
+            file_operations,
+            ..record
+        }),
         // Crashes too: a node that did not come back may belong to an external cluster.
         Err(failure) => {
             let outages = [errors.outage_errors, errors.crashes, errors.late_starts].concat();

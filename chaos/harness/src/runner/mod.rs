@@ -1,7 +1,7 @@
 //! One run: start a cluster, load it, inject faults, heal them, check the results, and clean up.
 //!
 //! Whatever goes wrong (a fault that cannot be injected, a node that crashes, an interrupt), the run heals its
-//! faults, ends every process it started, and writes its record. Raw data is on disk before anything is checked.
+//! faults, ends every process it started, and writes its record. A run only observes: its record is on disk before `verdict` judges it.
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
 //! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
@@ -20,7 +20,6 @@ mod failure;
 mod finished;
 mod footprint;
 mod hosts;
-mod isolation;
 mod keys;
 mod leftovers;
 mod live;

@@ -56,6 +56,12 @@ impl Demands {
         self
     }
 
+    /// These demands with the checks that another scenario names, in the place of their own.
+    pub(crate) fn naming(mut self, other: &Demands) -> Demands {
+        self.checks.clone_from(&other.checks);
+        self
+    }
+
     /// Limits the evidence that a run may judge by.
     pub(crate) fn with_evidence(mut self, evidence: EvidenceLevel) -> Demands {
         self.evidence = evidence;

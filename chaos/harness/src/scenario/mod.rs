@@ -98,7 +98,7 @@ pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
 pub(crate) use locks::Locks;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
-pub(crate) use parse::Overrides;
+pub(crate) use parse::{NamedChecks, Overrides};
 pub(crate) use scale::Scale;
 pub(crate) use services::{AtEachNode, Services};
 pub(crate) use transactions::Transactions;

@@ -75,39 +75,13 @@ impl Scenario {
         text: &str,
         overrides: Overrides<'_>,
     ) -> Result<Scenario, ScenarioError> {
-        let invalid = |problems| ScenarioError::Wrong {
-            file: path.display().to_string(),
-            text: text.to_owned(),
-            problems,
-        };
+        let invalid = |problems| wrong(path, text, problems);
         let mut scenario = Scenario::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
         let cluster = &mut scenario.cluster;
         if let Some(store) = overrides.store {
             cluster.target = store.clone().into();
         }
-        let place = cluster.target.location();
-        cluster.target.value = match cluster.target.resolved(path.parent().unwrap_or(path)) {
-            Ok(store) => store,
-            Err(FileError::Invalid {
-                path: file,
-                text,
-                mut problems,
-            }) => {
-                let line = place.map_or_else(String::new, |place| format!(":{}", place.line));
-                let note = format!("this is the store file that {}{line} names", path.display());
-                problems
-                    .iter_mut()
-                    .for_each(|problem| problem.notes.push(note.clone()));
-                let file = file.display().to_string();
-                return Err(ScenarioError::Wrong { file, text, problems });
-            }
-            Err(error) => {
-                let problem = Problem::error(place, error.to_string());
-                return Err(invalid(vec![
-                    problem.note("its path starts at the directory of the scenario"),
-                ]));
-            }
-        };
+        cluster.target.value = resolved_store(&cluster.target, path, text)?;
         for (name, value) in overrides.settings {
             cluster
                 .with
@@ -138,6 +112,19 @@ impl Scenario {
             .workload
             .retain_clients(&|capability| store.offers(capability));
         Ok(scenario)
+    }
+
+    /// The scenario in a run folder with its copy of the store file, and the checks that it names. It is not validated: that would ask this
+    /// machine, and the release that has recorded it may have accepted what is refused now.
+    pub(crate) fn of_run(folder: &RunFolder) -> Result<(Scenario, NamedChecks), ScenarioError> {
+        let path = &folder.file(SCENARIO_FILE);
+        let text = &reports::text_file::read(path).map_err(|source| ScenarioError::Unreadable {
+            file: path.display().to_string(),
+            source,
+        })?;
+        let mut scenario = Scenario::unchecked(text).map_err(|problem| wrong(path, text, vec![problem]))?;
+        scenario.cluster.target.value = resolved_store(&scenario.cluster.target, path, text)?;
+        Ok((scenario, Written::parse(text).unwrap_or_default().checks))
     }
 
     /// Parses a scenario without validating it, as for a run that has happened already. A store file that it names is not read.
@@ -210,6 +197,43 @@ impl Scenario {
     }
 }
 
+fn wrong(path: &Path, text: &str, problems: Vec<Problem>) -> ScenarioError {
+    ScenarioError::Wrong {
+        file: path.display().to_string(),
+        text: text.to_owned(),
+        problems,
+    }
+}
+
+/// The store of the scenario with this path and text, after its store file has been read.
+fn resolved_store(store: &Spanned<Store>, path: &Path, text: &str) -> Result<Store, ScenarioError> {
+    let place = store.location();
+    Ok(match store.resolved(path.parent().unwrap_or(path)) {
+        Ok(store) => store,
+        Err(FileError::Invalid {
+            path: file,
+            text,
+            mut problems,
+        }) => {
+            let line = place.map_or_else(String::new, |place| format!(":{}", place.line));
+            let note = format!("this is the store file that {}{line} names", path.display());
+            problems
+                .iter_mut()
+                .for_each(|problem| problem.notes.push(note.clone()));
+            let file = file.display().to_string();
+            return Err(ScenarioError::Wrong { file, text, problems });
+        }
+        Err(error) => {
+            let problem = Problem::error(place, error.to_string());
+            return Err(wrong(
+                path,
+                text,
+                vec![problem.note("its path starts at the directory of the scenario")],
+            ));
+        }
+    })
+}
+
 /// What a [`Scenario`] does not keep of its file: the spelling of settings, and which checks are named.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -225,12 +249,12 @@ struct WrittenCluster {
 }
 
 #[derive(Default, Deserialize)]
-pub(super) struct NamedChecks {
+pub(crate) struct NamedChecks {
     pub(super) linearizable: Option<bool>,
     pub(super) lost_writes: Option<LostWrites>,
     pub(super) one_leader_per_term: Option<bool>,
-    converges: Option<Within>,
-    recovers_within: Option<Within>,
+    pub(crate) converges: Option<Within>,
+    pub(crate) recovers_within: Option<Within>,
 }
 
 impl Checks {

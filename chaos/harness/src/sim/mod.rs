@@ -33,9 +33,7 @@ mod tests;
 
 use std::time::Duration;
 
-use record::{
-    Check, CheckName, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict,
-};
+use record::{Check, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
@@ -48,7 +46,8 @@ use crate::scenario::{AtEachNode, Demands, Reads, Refusal, Scenario, admit};
 use crate::symptom::Symptom;
 use crate::syntax::Within;
 use crate::testbed::{Engine, run_now};
-use crate::verdict::{Exploration, LoadPeriod, Measured, RunRecord, measure, verdict};
+use crate::verdict::node_reads::{NodeReads, Unread};
+use crate::verdict::{CheckOptions, Exploration, LoadPeriod, RunRecord, judge};
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -136,12 +135,10 @@ pub(crate) fn as_simulated(scenario: &Scenario, seed: u64) -> Scenario {
 pub(crate) fn symptoms_by_evidence(scenario: &Scenario, seed: u64) -> (Symptom, Symptom) {
     let [all, service] =
         [EvidenceLevel::All, EvidenceLevel::Service].map(|level| scenario.clone().judged_by(level));
-    let names = names(scenario);
     let (mut record, summary) =
         Run::new(scenario, seed, StopConditions::of(&service.demands, false), None).finish();
-    let measured = measure(scenario, &names, &mut record);
-    let found = |scenario| {
-        let verdict = verdict(scenario, &names, &record, &measured).verdict;
+    let mut found = |scenario| {
+        let verdict = judge(scenario, &mut record, &CheckOptions::default()).verdict;
         let has_failed =
             |check: &&Check| matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness);
         let failed = verdict.checks.iter().filter(has_failed);
@@ -174,7 +171,6 @@ pub(crate) async fn explore(scenario: &Scenario, seed: u64, keep_going: bool) ->
 fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRecord, Summary, Verdict) {
     let ran = as_simulated(scenario, seed);
     let scenario = &ran;
-    let names = names(scenario);
     let (mut record, summary) = Run::new(
         scenario,
         seed,
@@ -182,8 +178,7 @@ fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRec
         None,
     )
     .finish();
-    let measured: Measured = measure(scenario, &names, &mut record);
-    let verdict = verdict(scenario, &names, &record, &measured).verdict;
+    let verdict = judge(scenario, &mut record, &CheckOptions::default()).verdict;
     (ran, record, summary, verdict)
 }
 
@@ -218,7 +213,9 @@ pub(crate) fn simulate_and_record(
     }
     history.finish()?;
     let workload = &scenario.workload;
-    if workload.watches.value + workload.scans.value + workload.sessions.value > 0 {
+    if workload.watches.value + workload.scans.value + workload.sessions.value > 0
+        || !record.observations.is_empty()
+    {
         let mut observations = folder.observation_writer()?;
         for observation in &record.observations {
             observations.append(observation)?;
@@ -245,6 +242,7 @@ fn names(scenario: &Scenario) -> Vec<String> {
 
 /// A simulation that has run.
 struct Run {
+    nodes: Vec<String>,
     testbed: SimulatedCluster,
     faults: FaultRunner,
     prober: Prober<SimulatedClients>,
@@ -284,6 +282,7 @@ impl Run {
         let guarantees = scenario.guarantees(&scenario.given_settings(&[]));
         let probes = scenario.probe_plan(None, &guarantees, AtEachNode::REFERENCE);
         let mut run = Run {
+            nodes: names(scenario),
             prober: Prober::new(SimulatedClients, probes, &probe_key(None)),
             testbed: SimulatedCluster::new(simulation, monitor),
             faults: FaultRunner::new(seed)
@@ -326,16 +325,16 @@ impl Run {
             started: 0,
             ended: observed.ended,
         };
-        let unread_nodes = observed.unread.first().map(|(node, keys)| {
-            let keys = record::format::count(*keys, "key");
-            let what = format!(
-                "the final reads at n{} are incomplete: {keys} could not be read",
-                node + 1
-            );
-            CheckName::ServesAgain.check(CheckStatus::Inconclusive, what)
-        });
+        let unread = observed
+            .unread
+            .iter()
+            .map(|(node, keys)| (format!("n{}", node + 1), Unread::Unanswered(*keys)));
         let mut record = RunRecord {
-            unread_nodes,
+            nodes: self.nodes,
+            node_reads: NodeReads {
+                unread: unread.collect(),
+                ..NodeReads::default()
+            },
             probes: self.prober.into_report(),
             events: observed.events,
             observations: observed.observations,

@@ -106,6 +106,7 @@ impl Testbed for SimulatedCluster {
                 number,
                 at,
                 evidence,
+                deviations: Vec::new(),
                 result: Ok(()),
             }));
             stays
@@ -184,7 +185,7 @@ impl Testbed for SimulatedCluster {
         for (&node, loss) in injection.nodes.iter().zip(losses) {
             injection.evidence.push(cut.record_loss(&self.name(node), loss));
         }
-        injection.evidence.extend(cut.without_data_loss());
+        cut.conclude(injection);
         Ok(())
     }
 

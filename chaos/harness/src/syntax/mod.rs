@@ -7,6 +7,7 @@ mod condition;
 mod error;
 mod files;
 mod links;
+pub(crate) mod nanos;
 mod schema;
 mod target;
 mod time;

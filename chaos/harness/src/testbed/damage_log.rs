@@ -3,12 +3,13 @@
 use std::ops::Range;
 
 use record::Nanos;
+use serde::{Deserialize, Serialize};
 
 use crate::analysis::Period;
 
 /// The periods of damage, by node. A period ends if the node is repaired before it has come up, is replaced, or has caught up after a
 /// restore.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct DamageLog(Vec<(String, Range<Nanos>)>);
 
 impl DamageLog {

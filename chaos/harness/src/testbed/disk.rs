@@ -4,12 +4,6 @@ use record::Nanos;
 use server::faults::DiskFaults;
 use tracer::Rule;
 
-// Evidence has these words if a fault did more or less than its kind says.
-pub(crate) const NOTHING_UNSYNCED: &str = "no unsynced data was seen at that moment";
-pub(crate) const LOST_FAILED_SYNC: &str = "that an earlier process had failed to sync";
-pub(crate) const ENDED_AFTER_ERROR: &str = "ended after a disk error";
-pub(crate) const KEPT_RUNNING: &str = "kept running";
-
 /// A fault that delays or fails the calls of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct DiskTrouble {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use loadgen::RunClock;
 use record::{Nanos, format};
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::DamageLog;
@@ -42,8 +43,8 @@ impl Abort {
     }
 }
 
-/// The errors, grouped by cause.
-#[derive(Debug, Default)]
+/// The errors, grouped by cause. A record leaves out the fields that only serve to collect them.
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunErrors {
     /// Full disks, by their names in messages.
     full_disks: BTreeSet<String>,
@@ -54,8 +55,10 @@ pub(crate) struct RunErrors {
     /// The period in which the run waited for each late start, measured from the start of the load.
     pub(crate) waits_for_starts: Vec<Range<Nanos>>,
     /// The run's clock, set when the load begins.
+    #[serde(skip)]
     pub(crate) clock: Option<RunClock>,
     /// How long a node of this store may take to start, set with the clock.
+    #[serde(skip)]
     pub(crate) start_limit: Duration,
     /// Exits and failed starts that a fault may have caused.
     pub(crate) exits: Vec<(Cause, String)>,
@@ -71,10 +74,13 @@ pub(crate) struct RunErrors {
     /// Problems that do not change the verdict, such as files that were not copied.
     pub(crate) notes: Vec<String>,
     /// Why the run was ended early, to spare an external cluster.
+    #[serde(skip)]
     pub(crate) abort: Abort,
     /// The errors from the cause of the abort on. Each is reported once, however often the cleanup runs into it.
+    #[serde(skip)]
     since_abort: BTreeSet<String>,
     /// What the owner of an external cluster has to do after the run.
+    #[serde(skip)]
     pub(crate) repairs: Vec<String>,
 }
 
@@ -188,7 +194,7 @@ fn sentence(error: &ClusterError, doing: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::START_LIMIT;
+    use crate::node::LateStart;
 
     #[test]
     fn the_first_reason_to_abort_counts_and_its_cause_is_reported_once() {
@@ -212,20 +218,15 @@ mod tests {
             start_limit: Duration::from_nanos(60),
             ..RunErrors::default()
         };
-        for what in [
-            format!("was not ready within 60ns {START_LIMIT}"),
-            "exited".to_owned(),
-        ] {
-            let host = "db2".to_owned();
-            errors.add_at(
-                100,
-                &ClusterError::OnHost {
-                    host,
-                    what,
-                    is_crash: true,
-                },
-                "",
-            );
+        let late = LateStart::default().of("n2".to_owned(), "store".to_owned());
+        // What an exit says decides nothing.
+        let exit = ClusterError::OnHost {
+            host: "db2".to_owned(),
+            what: late.to_string(),
+            is_crash: true,
+        };
+        for error in [late.into(), exit] {
+            errors.add_at(100, &error, "");
         }
         assert!(
             matches!(&errors.late_starts[..], [late] if late.contains("not ready")),

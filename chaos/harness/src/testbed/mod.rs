@@ -36,15 +36,13 @@ pub(crate) use crate::monitor::{Awaited, ClusterEvent};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use crate::syntax::Occurrence;
 pub(crate) use damage_log::DamageLog;
-pub(crate) use disk::{
-    DiskTrouble, ENDED_AFTER_ERROR, KEPT_RUNNING, LOST_FAILED_SYNC, NOTHING_UNSYNCED, Reached,
-};
+pub(crate) use disk::{DiskTrouble, Reached};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, directions};
 pub(crate) use power::PowerCut;
 pub(crate) use processes::{Processes, wait_for_interrupt};
-pub(crate) use proof::Proof;
+pub(crate) use proof::{Deviation, Proof};
 pub(crate) use proxy::{Symptom, Traffic};
 pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};
@@ -66,6 +64,7 @@ pub(crate) struct Injection<'a> {
     /// The generator for all random choices of the fault.
     pub(crate) rng: &'a mut ChaCha8Rng,
     pub(crate) evidence: Vec<Evidence>,
+    pub(crate) deviations: Vec<Deviation>,
     /// Damage that a node read without reporting it, one sentence each.
     pub(crate) overlooked: Vec<String>,
     /// When the fault took effect, if later than its injection.
@@ -98,6 +97,7 @@ impl<'a> Injection<'a> {
             length,
             rng,
             evidence: Vec::new(),
+            deviations: Vec::new(),
             overlooked: Vec::new(),
             took_effect: None,
             waited: None,
@@ -113,6 +113,12 @@ impl<'a> Injection<'a> {
     /// Records an observation that proves nothing either way.
     pub(crate) fn notes(&mut self, what: impl Into<String>) {
         self.evidence.push(neutral_evidence(what.into()));
+    }
+
+    /// Records that the fault did more or less than its kind says, with a note for people.
+    pub(crate) fn deviates(&mut self, deviation: Deviation, what: impl Into<String>) {
+        self.deviations.push(deviation);
+        self.notes(what);
     }
 
     /// A seed for random choices that are made elsewhere, such as in a node.

@@ -4,7 +4,9 @@ use reports::count;
 use reports::record::Evidence;
 use server::faults::Loss;
 
-use super::{NOTHING_UNSYNCED, evidence_of};
+use super::{Deviation, Injection, evidence_of};
+
+const NOTHING_UNSYNCED: &str = "no unsynced data was seen at that moment";
 
 /// A power cut that hits some nodes at the same moment.
 #[derive(Debug, Default)]
@@ -28,9 +30,21 @@ impl PowerCut {
         evidence_of(true, format!("{who} lost its power{lost}"))
     }
 
-    /// Evidence against the fault if no node had unsynced data.
-    pub(crate) fn without_data_loss(&self) -> Option<Evidence> {
-        let what = format!("{NOTHING_UNSYNCED}, so the power cut had the same effect as a kill");
-        (!self.had_unsynced_data).then(|| evidence_of(false, what))
+    /// Adds evidence against the fault if no node had unsynced data.
+    pub(crate) fn conclude(&self, injection: &mut Injection<'_>) {
+        if !self.had_unsynced_data {
+            injection.deviations.push(Deviation::NothingUnsynced);
+            injection.add_evidence(
+                false,
+                format!("{NOTHING_UNSYNCED}, so the power cut had the same effect as a kill"),
+            );
+        }
+    }
+
+    /// Like `conclude`, for a cut that is aimed at an operation on a file. Its moment is its effect, so it need not lose data.
+    pub(crate) fn conclude_aimed(&self, injection: &mut Injection<'_>) {
+        if !self.had_unsynced_data {
+            injection.deviates(Deviation::NothingUnsynced, NOTHING_UNSYNCED);
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! What is observed after a fault has acted.
 
 use record::{Evidence, Nanos};
+use serde::{Deserialize, Serialize};
 
 use super::Result;
 
@@ -12,5 +13,22 @@ pub(crate) struct Proof {
     /// When the operation was complete at all nodes.
     pub(crate) at: Nanos,
     pub(crate) evidence: Vec<Evidence>,
+    pub(crate) deviations: Vec<Deviation>,
     pub(crate) result: Result,
+}
+
+/// How a fault did more or less to a target than its kind says. Its evidence says the same for people.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Deviation {
+    /// A graceful stop took too long, so the process was killed.
+    KilledAfterSigterm,
+    /// A power cut found no unsynced data.
+    NothingUnsynced,
+    /// The node lost data that an earlier process had failed to sync.
+    LostFailedSync,
+    /// The process ended after a disk error.
+    EndedAfterError,
+    /// The process outlived the errors of its disk.
+    KeptRunning,
 }

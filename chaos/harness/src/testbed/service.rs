@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use loadgen::client::Security;
 use loadgen::target::Target;
-use record::{CheckName, NodeInfo};
+use record::NodeInfo;
 
 use crate::cluster::NodeNames;
 
@@ -24,7 +24,7 @@ pub(crate) struct Service {
     /// Whether every node accepts every operation, so that clients should use all of them.
     pub(crate) serves_anywhere: bool,
     /// Checks that need more information than the nodes provide, each with the reason.
-    pub(crate) unsupported_checks: Vec<(CheckName, &'static str)>,
+    pub(crate) unsupported_checks: Vec<(String, String)>,
 }
 
 impl Service {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use checker::Invariants;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome, Role, Value};
+use serde::{Deserialize, Serialize};
 use stores::declared::Adapter;
 
 use super::{Judgement, RunRecord};
@@ -24,6 +25,7 @@ const OF_CLIENTS: [CheckName; 8] = [
 ];
 
 /// A period in which a process of the client program did not work.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct ClientBreak {
     pub(crate) from: Nanos,
     pub(crate) until: Nanos,

@@ -4,7 +4,7 @@
 use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
 
-use super::{Measured, RunRecord, invariants, liveness};
+use super::{Measured, RunRecord, liveness, nodes};
 use crate::analysis::history::{CATCH_UP, CheckContext, must_survive_damage, undecided_loss};
 use crate::analysis::seconds;
 use crate::scenario::Scenario;
@@ -32,7 +32,7 @@ pub(super) fn withdraw(
         return;
     };
     let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < breakage.at)];
-    let mut earlier = invariants(scenario, &record.unsupported_checks).judge(samples);
+    let mut earlier = nodes::judge_samples(scenario, record, samples);
     earlier.extend(liveness::checks_until(
         scenario,
         context.events.replicas,
@@ -87,7 +87,7 @@ fn outage_after_altered_files(
     measured: &Measured,
     context: CheckContext<'_>,
 ) -> Option<Breakage> {
-    if must_survive_damage(context) || record.final_write_acknowledged == Some(true) {
+    if must_survive_damage(context) || record.final_write() == Some(true) {
         return None;
     }
     let faults = || context.events.faults.iter().zip(context.events.effects);
@@ -127,7 +127,7 @@ fn total_outage(
     context: CheckContext<'_>,
 ) -> Option<Breakage> {
     let file = scenario.cluster.target.file()?;
-    if file.episodes.survives_total_outages || record.final_write_acknowledged == Some(true) {
+    if file.episodes.survives_total_outages || record.final_write() == Some(true) {
         return None;
     }
     let window = endings(context).find(|window| {

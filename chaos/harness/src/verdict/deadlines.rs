@@ -1,19 +1,41 @@
-//! The deadlines of a run that has measured its store, instead of assuming the times of the reference store.
+//! The deadlines that a run is judged by: those of its scenario, those that it has measured, or others that are given afterwards.
 
 use std::time::Duration;
 
 use record::{CheckName, CheckStatus, Nanos};
+use serde::{Deserialize, Serialize};
 
 use super::{Judgement, RunRecord};
 use crate::fault::Deadline;
 use crate::scenario::Scenario;
 use crate::store::Assumption;
+use crate::syntax::{Span, Within};
 use crate::testbed::{Stall, stalled};
 
 /// A load that overruns its plan by less than this has only waited for its last operations.
 const PROLONGATION_MIN: Nanos = 2_000_000_000;
 
-/// The deadlines at the end of the load.
+/// How long a run waits for convergence if no check sets a limit.
+pub(crate) const CONVERGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What a scenario says about deadlines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WrittenDeadlines {
+    pub(super) recovers_within: Within,
+    pub(super) converges: Within,
+}
+
+impl WrittenDeadlines {
+    pub(super) fn of(scenario: &Scenario) -> WrittenDeadlines {
+        WrittenDeadlines {
+            recovers_within: scenario.checks.recovers_within,
+            converges: scenario.checks.converges,
+        }
+    }
+}
+
+/// The deadlines at the end of the load, in a run that has measured its store.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Deadlines {
     pub(crate) recovery: Deadline,
     pub(crate) convergence: Deadline,
@@ -21,39 +43,108 @@ pub(crate) struct Deadlines {
     pub(crate) waited: Nanos,
 }
 
+/// The deadline that is `asked` for, if the run had another.
+fn replacement(asked: Within, of_run: Option<Within>) -> Option<Deadline> {
+    let limit = asked
+        .deadline()
+        .filter(|_| of_run.is_some_and(|own| own != asked))?;
+    Some(Deadline {
+        limit,
+        why: format!("{}, as given after the run", Span(limit)),
+    })
+}
+
 impl RunRecord {
+    /// The deadline for a recovery, unless it is plainly that of the scenario.
+    pub(super) fn recovery_deadline(&self, scenario: &Scenario) -> Option<Deadline> {
+        replacement(
+            scenario.checks.recovers_within,
+            self.written.map(|own| own.recovers_within),
+        )
+        .or_else(|| Some(self.deadlines.as_ref()?.recovery.clone()))
+    }
+
+    /// The time that the nodes have to agree, also if no check demands that.
+    pub(crate) fn convergence_deadline(&self, scenario: &Scenario) -> Deadline {
+        let asked = scenario.checks.converges;
+        replacement(asked, self.written.map(|own| own.converges))
+            .or_else(|| Some(self.deadlines.as_ref()?.convergence.clone()))
+            .unwrap_or_else(|| {
+                Deadline::written(
+                    asked.without_sentinel().deadline().unwrap_or(CONVERGE_TIMEOUT),
+                    "the scenario",
+                )
+            })
+    }
+
     /// The deadline of `recovers_within`; absent if that check is off.
     pub(crate) fn recovery_limit(&self, scenario: &Scenario) -> Option<Duration> {
         let written = scenario.checks.recovers_within.without_sentinel().deadline()?;
         Some(
-            self.deadlines
-                .as_ref()
-                .map_or(written, |deadlines| deadlines.recovery.limit),
+            self.recovery_deadline(scenario)
+                .map_or(written, |deadline| deadline.limit),
         )
     }
 
     /// The deadline of `converges`; absent if that check is off.
     pub(crate) fn convergence_limit(&self, scenario: &Scenario) -> Option<Duration> {
-        let written = scenario.checks.converges.without_sentinel().deadline()?;
-        Some(
-            self.deadlines
-                .as_ref()
-                .map_or(written, |deadlines| deadlines.convergence.limit),
-        )
+        (scenario.checks.converges != Within::Off).then(|| self.convergence_deadline(scenario).limit)
+    }
+
+    /// The scenario with the deadlines that the run has waited for, if it is now judged by others.
+    pub(super) fn with_own_deadlines(&self, scenario: &Scenario) -> Option<Scenario> {
+        let own = self
+            .written
+            .filter(|own| *own != WrittenDeadlines::of(scenario))?;
+        let mut ran = scenario.clone();
+        (ran.checks.recovers_within, ran.checks.converges) = (own.recovers_within, own.converges);
+        Some(ran)
+    }
+
+    /// A note for each deadline that is not that of the run.
+    pub(super) fn other_deadlines(&self, scenario: &Scenario) -> Vec<String> {
+        let Some(ran) = self.with_own_deadlines(scenario) else {
+            return Vec::new();
+        };
+        let shown =
+            |limit: Option<Duration>| limit.map_or("false".to_owned(), |limit| Span(limit).to_string());
+        let both = [
+            (
+                CheckName::RecoversWithin,
+                self.recovery_limit(scenario),
+                self.recovery_limit(&ran),
+            ),
+            (
+                CheckName::Converges,
+                self.convergence_limit(scenario),
+                self.convergence_limit(&ran),
+            ),
+        ];
+        let others = both.into_iter().filter(|(_, now, then)| now != then);
+        others
+            .map(|(name, now, then)| {
+                format!(
+                    "judged with `{name}: {}`; the run had `{}`",
+                    shown(now),
+                    shown(then)
+                )
+            })
+            .collect()
+    }
+
+    /// The stalls of the machine that may excuse a missed deadline of `limit`. In a run that measures its store, none does if they total
+    /// less than a tenth of it: a busy machine has some in every minute.
+    pub(super) fn excusing_stalls(&self, limit: Duration) -> &[Stall] {
+        let stalled = stalled(&self.stalls, 0, Nanos::MAX);
+        if self.deadlines.is_some() && u128::from(stalled) * 10 < limit.as_nanos() {
+            &[]
+        } else {
+            &self.stalls
+        }
     }
 }
 
 impl Deadlines {
-    /// The stalls of the machine, unless they total less than a tenth of the deadline: a busy machine has some in every minute.
-    pub(super) fn excusing<'a>(&self, stalls: &'a [Stall]) -> &'a [Stall] {
-        let stalled = stalled(stalls, 0, Nanos::MAX);
-        if u128::from(stalled) * 10 < self.recovery.limit.as_nanos() {
-            &[]
-        } else {
-            stalls
-        }
-    }
-
     /// Says which deadline has applied, and what the waits have done to the load.
     pub(super) fn explain(&self, judgement: &mut Judgement, scenario: &Scenario, record: &RunRecord) {
         let status = |name: CheckName| {
@@ -61,11 +152,10 @@ impl Deadlines {
             checks.find(|check| check.name == name).map(|check| check.status)
         };
         let (recovery, traffic) = (status(CheckName::RecoversWithin), status(CheckName::Traffic));
-        if recovery.is_some_and(|status| status != CheckStatus::Liveness) {
-            judgement.state(&format!(
-                "note: the deadline for a recovery was {}",
-                self.recovery.why
-            ));
+        if recovery.is_some_and(|status| status != CheckStatus::Liveness)
+            && let Some(deadline) = record.recovery_deadline(scenario)
+        {
+            judgement.state(&format!("note: the deadline for a recovery was {}", deadline.why));
         }
         if self.waited >= PROLONGATION_MIN {
             judgement.state(&format!(

@@ -1,22 +1,30 @@
 //! Turns the record of a run into its verdict.
+//!
+//! [`judge`] is a function of the scenario and the [`RunRecord`] alone: it has no clock, file or store. [`folder`] writes a record and
+//! reads it back.
 
 mod adapter;
-mod agreement;
+pub(crate) mod agreement;
 mod answers;
 mod consequences;
+mod copied;
 mod damage;
 mod deadlines;
 mod evidence;
 mod exploration;
+pub(crate) mod folder;
 mod latency;
 mod liveness;
-pub(crate) mod locks;
+mod locks;
+pub(crate) mod node_reads;
 mod nodes;
+mod partitions;
 mod reason;
 mod run_record;
 mod standing;
-pub(crate) mod transactions;
+mod transactions;
 mod validity;
+mod wait;
 
 #[cfg(test)]
 mod history_tests;
@@ -26,166 +34,120 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use record::answers::Answer;
-use record::hlog::IntervalLog;
-use record::percentiles::Latencies;
-use record::requests::Request;
+use checker::Options;
+use checker::history::History;
+use record::transaction::Isolation;
 use record::{
-    Check, CheckName, CheckStatus, Event, EvidenceLevel, FaultWindow, Halt, Load, Manifest, Messages, Nanos,
-    NodeSample, Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
+    Anomaly, Check, CheckName, CheckStatus, FaultWindow, Halt, Nanos, NodeSample, Observation, Outcome, Phase,
 };
 use stores::declared::Adapter;
 
+pub(crate) use self::adapter::ClientBreak;
+pub(crate) use self::answers::Answers;
+pub(crate) use self::copied::Incomplete;
+pub(crate) use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
+use self::evidence::limit_checks;
+pub(crate) use self::evidence::limit_history;
+pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
+pub(crate) use self::liveness::shards::ShardWait;
+pub(crate) use self::nodes::{have_converged, invariants};
+use self::nodes::{invariant_checks, node_checks};
+pub(crate) use self::reason::Judgement;
+pub(crate) use self::run_record::{LoadPeriod, RunRecord};
+pub(crate) use self::wait::{Round, Wait};
 use crate::analysis::coverage;
 use crate::analysis::history::{self, CheckContext, Events, Guarded, Judged};
 use crate::analysis::recovery::{self, Leaders};
 use crate::analysis::writes::Writes;
-
-pub(crate) use self::adapter::ClientBreak;
-pub(crate) use self::agreement::Agreement;
-pub(crate) use self::answers::Answers;
-pub(crate) use self::deadlines::Deadlines;
-pub(crate) use self::evidence::{limit_checks, limit_history};
-pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
-pub(crate) use self::nodes::{convergence_check, invariants};
-use self::nodes::{invariant_checks, node_checks};
-pub(crate) use self::reason::Judgement;
 use crate::fault::{Availability, InjectedFault, PlannedFault, Process};
-use crate::locks::{LockOperation, write_history};
 use crate::scenario::{LostWrites, Scenario, Target};
-use crate::store::{Assumption, Guarantees, Settings};
-use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
-use crate::transactions::Transaction;
-use checker::history::History;
-use checker::{self, Options};
-pub(crate) use liveness::shards::ShardWait;
+use crate::store::{Assumption, Guarantees};
+use crate::testbed::{evidence_of, neutral_evidence};
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
 
-/// The load of a run, with its period.
-pub(crate) struct LoadPeriod {
-    pub(crate) load: Load,
-    /// The latencies of successful operations: from the scheduled start, or without a schedule from the first attempt.
-    pub(crate) response_times: Latencies,
-    pub(crate) started: Nanos,
-    pub(crate) ended: Nanos,
+/// What `chaos check` can ask of the checkers beside the scenario. A run uses the defaults.
+#[derive(Default)]
+pub(crate) struct CheckOptions {
+    /// The options for the history. The scenario decides which checks apply, but `final_reads_from` asks for lost writes in any case.
+    pub(crate) history: Options,
+    /// The model that transactions are held to.
+    pub(crate) isolation: Option<Isolation>,
 }
 
-/// Everything observed during a run.
-pub(crate) struct RunRecord {
-    pub(crate) events: Vec<Event>,
-    pub(crate) observations: Vec<Observation>,
-    pub(crate) answers: Vec<Answer>,
-    pub(crate) locks: Vec<LockOperation>,
-    pub(crate) transactions: Vec<Transaction>,
-    pub(crate) load: LoadPeriod,
-    pub(crate) windows: Vec<FaultWindow>,
-    /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
-    pub(crate) plan: Vec<PlannedFault>,
-    pub(crate) episodes: record::Episodes,
-    pub(crate) samples: Vec<NodeSample>,
-    /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
-    pub(crate) requests: Vec<Request>,
-    /// Start of the final reads; absent if the run was interrupted before.
-    pub(crate) final_reads_from: Option<Nanos>,
-    pub(crate) final_integrity_errors: u64,
-    /// Whether the write after the final reads was acknowledged; absent if there was none.
-    pub(crate) final_write_acknowledged: Option<bool>,
-    /// The check `serves_again`, if a node could not be read after that write.
-    pub(crate) unread_nodes: Option<Check>,
-    /// What the nodes have shown when the suite asked them.
-    pub(crate) probes: crate::probes::ProbeReport,
-    pub(crate) errors: RunErrors,
-    /// What the tracers have seen since the start of the load.
-    pub(crate) file_operations: Vec<tracer::SeenOperation>,
-    /// Corruption that a node read without reporting it, one sentence each.
-    pub(crate) unreported_damage: Vec<String>,
-    pub(crate) interrupted: bool,
-    /// Periods in which the test machine itself, or one with nodes, stalled.
-    pub(crate) stalls: Vec<Stall>,
-    /// The violation that stopped the run early.
-    pub(crate) halt: Option<Halt>,
-    /// Checks that the store does not support, each with the reason.
-    pub(crate) unsupported_checks: Vec<(CheckName, &'static str)>,
-    /// The settings of the store: as a node has told them, or else as they were given.
-    pub(crate) settings_in_force: Settings,
-    /// For the page: the latencies of a load on real processes.
-    pub(crate) latencies: Option<IntervalLog>,
-    /// For the page: the last messages between simulated nodes.
-    pub(crate) messages: Option<Messages>,
-    /// Set if the run has measured its deadlines.
-    pub(crate) deadlines: Option<Deadlines>,
-    /// Set if the nodes were compared before the final reads.
-    pub(crate) agreement: Option<Agreement>,
-    /// The periods in which the client program did not work, by their beginning.
-    pub(crate) client_breaks: Vec<ClientBreak>,
-    /// The outages of single shards.
-    pub(crate) shard_waits: Vec<ShardWait>,
-}
-
-/// What the verdict is based on, beside the record.
-pub(crate) struct Measured {
+/// What several checks derive from the record.
+struct Measured {
     phases: Vec<Phase>,
     writes: Writes,
     availability: Availability,
-    /// Whether the cluster is external.
-    is_external: bool,
 }
 
-/// Writes the record, checks it, and returns the verdict with the timeline. Its samples stay in the record: they are too large to copy.
-pub(crate) fn judge(
-    scenario: &Scenario,
-    folder: &RunFolder,
-    manifest: &mut Manifest,
-    record: &mut RunRecord,
-) -> Result<(Judgement, Timeline), RecordError> {
-    assert_eq!(
-        record.windows.len(),
-        record.plan.len(),
-        "each window has its planned fault"
+/// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
+pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions) -> Judgement {
+    let guarantees = &scenario.guarantees(&record.settings_in_force);
+    let nodes = &replicas(&record.nodes, guarantees, &record.samples);
+    let measured = &measure(scenario, nodes, record);
+    let record = &*record;
+    let context = CheckContext {
+        guarantees,
+        demands: &scenario.demands,
+        events: Events {
+            faults: &record.windows,
+            effects: &record.effects(scenario),
+            samples: &record.samples,
+            replicas: nodes,
+        },
+    };
+    let (Guarded { judged, notes, .. }, coverage) =
+        history_checks(scenario, record, context, &options.history);
+    let Judged {
+        mut checks,
+        mut anomalies,
+    } = judged;
+    match &record.incomplete {
+        None => cluster_checks(scenario, record, measured, context, &mut checks, &mut anomalies),
+        Some(_) => copied::doubt_without_timeline(scenario, context, &mut checks, &mut anomalies),
+    }
+    consequences::withdraw(scenario, record, measured, context, &mut checks);
+    locks::judge(
+        scenario,
+        record,
+        &measured.writes,
+        context,
+        &mut checks,
+        &mut anomalies,
     );
-    let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
-    let guarantees = scenario.guarantees(&record.settings_in_force);
-    let nodes = replicas(&nodes, &guarantees, &record.samples);
-    if !record.settings_in_force.is_empty() {
-        let shown = edges::secrets::mask_settings(record.settings_in_force.clone());
-        manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
-    }
-    let measured = Measured {
-        is_external: manifest.is_external(),
-        ..measure(scenario, &nodes, record)
+    let of_cluster = record
+        .incomplete
+        .as_ref()
+        .map_or(&checks[..], Incomplete::recorded_checks);
+    let run = transactions::RunFacts {
+        model: options.isolation,
+        ..transactions::RunFacts::new(record.halt.is_some() || record.interrupted, of_cluster)
     };
-    manifest.partial = record.interrupted;
-    manifest.duration = record.load.ended.saturating_sub(record.load.started);
-    if let Some(load) = record.load_statistics() {
-        folder.write_load(load)?;
-    }
-    folder.write_answers(&record.answers)?;
-    if let Some((locks, _)) = scenario.locks() {
-        write_history(folder, locks.ttl(&scenario.cluster.target), &record.locks)?;
-    }
-    if scenario.workload.transactions.is_some() {
-        crate::transactions::write_history(folder, &record.transactions)?;
-    }
-    let mut timeline = Timeline {
-        phases: measured.phases.clone(),
-        faults: record.windows.clone(),
-        samples: std::mem::take(&mut record.samples),
-        final_reads_from: record.final_reads_from,
-        halt: record.halt.clone(),
+    transactions::judge(
+        scenario,
+        &record.transactions,
+        run,
+        context,
+        &mut checks,
+        &mut anomalies,
+    );
+    let level = scenario.demands.evidence();
+    let mut judgement = if let Some(incomplete) = &record.incomplete {
+        incomplete.conclude(checks, anomalies, coverage, &scenario.demands)
+    } else {
+        limit_checks(&mut checks, level);
+        Judgement::new(checks, anomalies, coverage)
     };
-    folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
-    record.samples = std::mem::take(&mut timeline.samples);
-    let judgement = verdict(scenario, &nodes, record, &measured);
-    Ok((judgement, timeline))
-}
-
-/// The settings in force during a recorded run.
-pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>) -> Settings {
-    let recorded = manifest.map(|manifest| manifest.configuration["cluster"]["in_force"].clone());
-    let recorded = recorded.and_then(|settings| serde_json::from_value(settings).ok());
-    recorded.unwrap_or_else(|| scenario.given_settings(&[]))
+    judgement.explain_reads(scenario.workload.reads);
+    if record.incomplete.is_none() {
+        explain(scenario, record, &notes, &mut judgement);
+    }
+    judgement.name_evidence(level);
+    judgement.lead_with_loss();
+    judgement
 }
 
 /// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.
@@ -218,7 +180,7 @@ fn without_data(scenario: &Scenario, replicas: &[String], record: &RunRecord) ->
 }
 
 /// Measures the recovery from each fault.
-pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Measured {
+fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Measured {
     let writes = Writes::from_events(&record.events);
     let end = record.load.ended;
     let faults = record.windows.iter().zip(&record.plan);
@@ -242,6 +204,31 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
         &record.samples,
         &first_ack,
     );
+    let measured = Measured {
+        phases: validity::phases(&record.windows, record.load.started, end),
+        writes,
+        availability,
+    };
+    // Without the plan, the windows keep what the run has measured.
+    if record.incomplete.is_none() {
+        measure_faults(scenario, record, &measured);
+    }
+    measured
+}
+
+/// Gives each fault window its recovery, and the evidence that follows from the history and the samples.
+fn measure_faults(scenario: &Scenario, record: &mut RunRecord, measured: &Measured) {
+    for (window, observed) in record.windows.iter_mut().zip(&record.evidence_counts) {
+        window.evidence.truncate(*observed);
+    }
+    if record.is_external
+        && partitions::needs_majority(
+            &scenario.guarantees(&record.settings_in_force),
+            record.nodes.len(),
+        )
+    {
+        partitions::check(&mut record.windows, &record.plan, &record.nodes, &record.events);
+    }
     // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
     let throughput = if scenario.workload.groups.is_empty() {
         &record.events[..]
@@ -251,15 +238,15 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
     let shard_outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
     recovery::measure(
         &mut record.windows,
-        &|window| availability.requires_progress(window),
+        &|window| measured.availability.requires_progress(window),
         throughput,
-        &writes,
+        &measured.writes,
         &shard_outages,
         &record.samples,
-        end,
+        record.load.ended,
     );
     // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
-    let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
+    let has_terms = |(check, _): &(String, String)| *check != CheckName::OneLeaderPerTerm;
     if scenario.cluster.target.assumes(Assumption::TermPerLeader)
         && record.unsupported_checks.iter().all(has_terms)
     {
@@ -268,64 +255,53 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
         let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];
         leaders_replaced(&mut record.windows, &record.plan, samples);
     }
-    Measured {
-        phases: validity::phases(&record.windows, record.load.started, end),
-        writes,
-        availability,
-        // `judge` overrides this from the manifest.
-        is_external: false,
-    }
 }
 
-/// Runs all checks. The verdict only depends on the record, whether it comes from processes or the simulator.
-pub(crate) fn verdict(
+/// Adds the checks of the nodes, the faults and the recoveries.
+fn cluster_checks(
     scenario: &Scenario,
-    nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
-) -> Judgement {
-    let writes = &measured.writes;
-    let context = CheckContext {
-        guarantees: &scenario.guarantees(&record.settings_in_force),
-        demands: &scenario.demands,
-        events: Events {
-            faults: &record.windows,
-            effects: &record.effects(scenario),
-            samples: &record.samples,
-            replicas: nodes,
-        },
-    };
-    let level = scenario.demands.evidence();
-    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, context, level);
-    let Judged {
-        mut checks,
-        mut anomalies,
-    } = judged;
+    context: CheckContext<'_>,
+    checks: &mut Vec<Check>,
+    anomalies: &mut Vec<Anomaly>,
+) {
+    let nodes = context.events.replicas;
     checks.extend(unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, context));
-    let agreement = record.agreement.clone();
-    let agreement = agreement.map(|agreement| agreement.limited_to(level));
-    if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
-        agreement.judge(context, &mut checks, &mut anomalies);
+    if let Some(comparison) = &record.comparison
+        && scenario.checks.converges.deadline().is_some()
+        && !record.ended_for_missing_key
+    {
+        let agreement = comparison.agreement(&record.convergence_deadline(scenario), &record.samples);
+        agreement
+            .limited_to(scenario.demands.evidence())
+            .judge(context, checks, anomalies);
     }
-    checks.extend(node_checks(scenario, context, record, measured.is_external));
+    checks.extend(node_checks(scenario, context, record));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
-    // A load that was stopped early says nothing about the remaining faults and recoveries.
-    let whole_load = record
-        .halt
-        .as_ref()
-        .is_none_or(|halt| record.final_reads_from.is_some() && halt.seen >= record.load.ended);
+    let whole_load = record.has_whole_load();
     if whole_load && !(record.windows.is_empty() && scenario.episodes.is_empty()) {
         checks.push(validity::faults_effective(scenario, record));
     }
     if whole_load {
-        checks.push(validity::traffic(scenario, record, &measured.phases, writes));
+        checks.push(validity::traffic(
+            scenario,
+            record,
+            &measured.phases,
+            &measured.writes,
+        ));
     }
     if whole_load && !record.interrupted {
         checks.extend(liveness::checks(scenario, nodes, record, measured));
     }
-    let final_reads = record.unread_nodes.clone().or_else(|| final_write(record));
+    let unread = record
+        .node_reads
+        .judge(scenario, record)
+        .0
+        .filter(|_| !record.ended_for_missing_key);
+    let final_reads = unread.or_else(|| liveness::services::final_write(scenario, record, measured));
     checks.extend(liveness::services::extend(
         scenario,
         nodes,
@@ -337,26 +313,16 @@ pub(crate) fn verdict(
     if whole_load && !record.interrupted {
         checks.extend(latency::check(scenario, record));
     }
-    adapter::revise(scenario, record, &mut checks);
-    consequences::withdraw(scenario, record, measured, context, &mut checks);
-    locks::judge(scenario, record, writes, context, &mut checks, &mut anomalies);
-    let run = transactions::RunFacts::new(record.halt.is_some() || record.interrupted, &checks);
-    transactions::judge(
-        scenario,
-        &record.transactions,
-        run,
-        context,
-        &mut checks,
-        &mut anomalies,
-    );
-    limit_checks(&mut checks, level);
-    let mut judgement = Judgement::new(checks, anomalies, coverage);
-    judgement.explain_reads(scenario.workload.reads);
+    adapter::revise(scenario, record, checks);
+}
+
+/// Adds the errors of the run and its notes, after those on its history.
+fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement: &mut Judgement) {
     if let Some(deadlines) = &record.deadlines {
-        deadlines.explain(&mut judgement, scenario, record);
+        deadlines.explain(judgement, scenario, record);
     }
-    adapter::explain(&record.client_breaks, &mut judgement);
-    adapter::explain_going_on(scenario, record, &mut judgement);
+    adapter::explain(&record.client_breaks, judgement);
+    adapter::explain_going_on(scenario, record, judgement);
     let errors = &record.errors;
     judgement.report_errors(&errors.outage_errors, errors.explain_outage());
     judgement.report_errors(&errors.tool_errors, false);
@@ -366,32 +332,34 @@ pub(crate) fn verdict(
         verdict.reason =
             "interrupted; all faults were healed, and no violation was found until then".to_owned();
     }
-    let unprobed: Vec<String> = record.probes.skipped_nodes().collect();
-    for note in notes.iter().chain(&errors.notes).chain(&unprobed) {
+    let (_, mut further) = record.node_reads.judge(scenario, record);
+    further.extend(record.probes.skipped_nodes());
+    further.extend(record.other_deadlines(scenario));
+    for note in notes.iter().chain(&errors.notes).chain(&further) {
         judgement.state(&format!("note: {note}"));
     }
-    if !whole_load && record.final_reads_from.is_none() && scenario.checks.lost_writes == LostWrites::None {
+    if !record.has_whole_load()
+        && record.final_reads_from.is_none()
+        && scenario.checks.lost_writes == LostWrites::None
+    {
         judgement
             .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
     }
-    judgement.name_evidence(level);
-    judgement.lead_with_loss();
-    judgement
 }
 
 /// The checks of the history that the scenario asks for.
-pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nanos>) -> Options {
+fn history_options(scenario: &Scenario, final_reads_from: Option<Nanos>, given: &Options) -> Options {
     let lost = scenario.checks.lost_writes == LostWrites::None;
     Options {
         linearizable: scenario.checks.linearizable,
         index_order: scenario.wants_fresh_answers(),
-        final_reads_from: final_reads_from.filter(|_| lost),
-        ..Options::default()
+        final_reads_from: given.final_reads_from.or(final_reads_from.filter(|_| lost)),
+        ..given.clone()
     }
 }
 
 /// Checks the history of a run. Only the answers of a built-in client are trusted.
-pub(crate) fn judge_history(
+fn judge_history(
     scenario: &Scenario,
     history: &History,
     options: &Options,
@@ -408,13 +376,13 @@ fn history_checks(
     scenario: &Scenario,
     record: &RunRecord,
     context: CheckContext<'_>,
-    level: EvidenceLevel,
+    given: &Options,
 ) -> (Guarded, Option<String>) {
-    let from = record.final_reads_from;
+    let from = given.final_reads_from.or(record.final_reads_from);
     let (mut guarded, coverage) = match History::new(&record.events) {
         Ok(mut history) => {
-            let options = history_options(scenario, from);
-            let left_out = limit_history(&mut history, &options, level);
+            let options = history_options(scenario, from, given);
+            let left_out = limit_history(&mut history, &options, scenario.demands.evidence());
             let mut guarded = judge_history(scenario, &history, &options, context);
             let answers = Answers {
                 observations: &record.observations,
@@ -565,20 +533,4 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
             None => evidence_of(false, "no leader of a later term was observed".to_owned()),
         });
     }
-}
-
-fn final_write(record: &RunRecord) -> Option<Check> {
-    let (status, detail) = if record.final_write_acknowledged? {
-        (
-            CheckStatus::Pass,
-            "a write after the run was acknowledged".to_owned(),
-        )
-    } else {
-        (
-            CheckStatus::Liveness,
-            "the write after the run was not acknowledged, although all faults were over".to_owned()
-                + &liveness::last_error::of_last_writes(&record.events),
-        )
-    };
-    Some(CheckName::ServesAgain.check(status, detail))
 }

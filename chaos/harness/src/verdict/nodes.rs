@@ -21,7 +21,7 @@ pub(super) fn invariant_checks(
     context: CheckContext<'_>,
 ) -> Vec<Check> {
     let samples = damage::binding_samples(record, context);
-    let judge = |samples: &[NodeSample]| invariants(scenario, &record.unsupported_checks).judge(samples);
+    let judge = |samples: &[NodeSample]| judge_samples(scenario, record, samples);
     let mut checks = judge(&samples);
     if !checks.iter().any(is_violation) {
         return checks;
@@ -56,16 +56,11 @@ pub(super) fn invariant_checks(
 }
 
 /// Checks of convergence and of node crashes.
-pub(super) fn node_checks(
-    scenario: &Scenario,
-    context: CheckContext<'_>,
-    record: &RunRecord,
-    is_external: bool,
-) -> Vec<Check> {
+pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record: &RunRecord) -> Vec<Check> {
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
-        .filter(|_| record.halt.is_none() && record.agreement.is_none())
+        .filter(|_| record.halt.is_none() && record.comparison.is_none())
         .filter(|_| scenario.cluster.target.assumes(Assumption::ExactSamples));
     let replicas = record.errors.damage.sound(context.events.replicas);
     if settled.is_some() && replicas.len() < context.events.replicas.len().min(2) {
@@ -74,7 +69,7 @@ pub(super) fn node_checks(
             "fewer than two nodes hold data that was not damaged".to_owned(),
         ));
     } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
-        let converges = convergence_check(is_external);
+        let converges = convergence_check(record.is_external);
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = history::unsynced_losses(context)
             .iter()
@@ -169,7 +164,7 @@ fn stalled_starts(errors: &RunErrors, stalls: &[Stall]) -> Option<Duration> {
 }
 
 /// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
-pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
+pub(super) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
     if is_external {
         converges_or_catches_up
     } else {
@@ -228,15 +223,39 @@ pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
     (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
 }
 
+/// Whether a run can stop waiting for its nodes, whose load ended at `from`.
+pub(crate) fn have_converged(
+    samples: &[NodeSample],
+    nodes: &[String],
+    from: Nanos,
+    within: Duration,
+    is_external: bool,
+) -> bool {
+    convergence_check(is_external)(samples, nodes, from, within.as_nanos() as Nanos).status
+        == CheckStatus::Pass
+}
+
 /// The Raft invariants to check, during the run and after it.
-pub(crate) fn invariants(
-    scenario: &Scenario,
-    unsupported_checks: &[(CheckName, &'static str)],
-) -> Invariants {
+pub(crate) fn invariants(scenario: &Scenario, unsupported_checks: &[(String, String)]) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;
-    let by_name: Vec<_> = unsupported_checks
+    // The checker takes only constant reasons, so `judge_samples` adds them.
+    let names = unsupported_checks
         .iter()
-        .map(|(check, reason)| (check.as_str(), *reason))
-        .collect();
-    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&by_name)
+        .filter_map(|(check, _)| Some((CheckName::parse(check)?.as_str(), "")));
+    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&Vec::from_iter(names))
+}
+
+/// The result of each invariant for these samples of a run.
+pub(super) fn judge_samples(scenario: &Scenario, record: &RunRecord, samples: &[NodeSample]) -> Vec<Check> {
+    let mut checks = invariants(scenario, &record.unsupported_checks).judge(samples);
+    for check in &mut checks {
+        if let Some((_, why)) = record
+            .unsupported_checks
+            .iter()
+            .find(|(name, _)| *name == check.name)
+        {
+            check.detail.clone_from(why);
+        }
+    }
+    checks
 }

@@ -1,18 +1,126 @@
-//! Creates the record of a run, in the same way for processes and the simulator.
+//! The record of a run: what processes or the simulator have shown, and no result of a check.
 
 use std::time::Duration;
 
 use engine::groups::Shape;
+use record::answers::Answer;
 use record::effects::FaultEffect;
-use record::{Load, Nanos};
+use record::hlog::IntervalLog;
+use record::percentiles::Latencies;
+use record::requests::Request;
+use record::{Event, FaultWindow, Halt, Load, Messages, Nanos, NodeSample, Observation};
+use serde::{Deserialize, Serialize};
 
-use super::{LoadPeriod, RunRecord};
+use super::agreement::Comparison;
+use super::copied::Incomplete;
+use super::deadlines::WrittenDeadlines;
+use super::folder::forms;
+use super::node_reads::NodeReads;
+use super::{ClientBreak, Deadlines, ShardWait};
 use crate::analysis::Period;
-use crate::fault::FaultRunner;
 use crate::fault::episode::Series;
+use crate::fault::{FaultRunner, PlannedFault};
+use crate::locks::LockOperation;
 use crate::scenario::Scenario;
 use crate::store::Settings;
-use crate::testbed::RunErrors;
+use crate::testbed::{Deviation, RunErrors, Stall};
+use crate::transactions::Transaction;
+
+/// The load of a run, with its period.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct LoadPeriod {
+    #[serde(rename = "totals", with = "forms::totals")]
+    pub(crate) load: Load,
+    /// The latencies of successful operations: from the scheduled start, or without a schedule from the first attempt.
+    #[serde(with = "forms::latencies")]
+    pub(crate) response_times: Latencies,
+    pub(crate) started: Nanos,
+    pub(crate) ended: Nanos,
+}
+
+/// Everything observed during a run.
+///
+/// Its serialized form is `observed` in `facts.json`, so the names of the fields, also of their types, are a stored format. What is
+/// skipped is in another file of the run folder, or no check uses it.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct RunRecord {
+    /// The original nodes.
+    pub(crate) nodes: Vec<String>,
+    pub(crate) is_external: bool,
+    #[serde(skip)]
+    pub(crate) events: Vec<Event>,
+    #[serde(skip)]
+    pub(crate) observations: Vec<Observation>,
+    #[serde(skip)]
+    pub(crate) answers: Vec<Answer>,
+    #[serde(skip)]
+    pub(crate) locks: Vec<LockOperation>,
+    #[serde(skip)]
+    pub(crate) transactions: Vec<Transaction>,
+    pub(crate) load: LoadPeriod,
+    #[serde(skip)]
+    pub(crate) windows: Vec<FaultWindow>,
+    /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
+    pub(crate) plan: Vec<PlannedFault>,
+    /// How faults have deviated from their kinds, each with the index of its window.
+    pub(crate) deviations: Vec<(usize, Deviation)>,
+    /// How much of the evidence of each window is from the testbed. The judge derives the rest from the samples and the history.
+    pub(crate) evidence_counts: Vec<usize>,
+    #[serde(skip)]
+    pub(crate) episodes: record::Episodes,
+    #[serde(skip)]
+    pub(crate) samples: Vec<NodeSample>,
+    /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
+    #[serde(with = "forms::requests")]
+    pub(crate) requests: Vec<Request>,
+    /// Start of the final reads; absent if the run was interrupted before.
+    #[serde(skip)]
+    pub(crate) final_reads_from: Option<Nanos>,
+    pub(crate) final_integrity_errors: u64,
+    /// Whether the write after the final reads was acknowledged; absent if there was none.
+    pub(crate) final_write_acknowledged: Option<bool>,
+    pub(crate) node_reads: NodeReads,
+    /// What the nodes have shown when the suite asked them.
+    pub(crate) probes: crate::probes::ProbeReport,
+    pub(crate) errors: RunErrors,
+    /// What the tracers have seen since the start of the load.
+    #[serde(skip)]
+    pub(crate) file_operations: Vec<tracer::SeenOperation>,
+    /// Corruption that a node read without reporting it, one sentence each.
+    pub(crate) unreported_damage: Vec<String>,
+    pub(crate) interrupted: bool,
+    /// Periods in which the test machine itself, or one with nodes, stalled.
+    pub(crate) stalls: Vec<Stall>,
+    /// The violation that stopped the run early.
+    #[serde(skip)]
+    pub(crate) halt: Option<Halt>,
+    /// Whether a key that stayed absent has ended the load. A fault was cut short then, so the recovery from it is not judged.
+    pub(crate) ended_for_missing_key: bool,
+    /// Checks that the store does not support, each with the reason.
+    pub(crate) unsupported_checks: Vec<(String, String)>,
+    /// The settings of the store: as a node has told them, or else as they were given.
+    #[serde(serialize_with = "forms::masked_settings")]
+    pub(crate) settings_in_force: Settings,
+    /// For the page: the latencies of a load on real processes.
+    #[serde(skip)]
+    pub(crate) latencies: Option<IntervalLog>,
+    /// For the page: the last messages between simulated nodes.
+    #[serde(skip)]
+    pub(crate) messages: Option<Messages>,
+    /// What the scenario said when the run waited for its store. It is set when the record is written.
+    pub(crate) written: Option<WrittenDeadlines>,
+    /// Set if the run has measured its deadlines.
+    pub(crate) deadlines: Option<Deadlines>,
+    /// Set if the nodes were compared before the final reads.
+    pub(crate) comparison: Option<Comparison>,
+    /// The periods in which the client program did not work, by their beginning.
+    pub(crate) client_breaks: Vec<ClientBreak>,
+    /// The outages of single shards.
+    pub(crate) shard_waits: Vec<ShardWait>,
+    /// Set if the record is from a folder that lacks facts.
+    #[serde(skip)]
+    pub(crate) incomplete: Option<Incomplete>,
+}
 
 impl RunRecord {
     /// The periods in which episodes gave the load such a shape.
@@ -31,7 +139,8 @@ impl RunRecord {
     pub(crate) fn after_load(load: LoadPeriod, faults: FaultRunner) -> RunRecord {
         let mut injector = faults.injector;
         let unreported_damage = injector.take_unreported_damage();
-        let (numbers, windows): (Vec<usize>, _) = injector.into_windows().into_iter().unzip();
+        let mut deviations = injector.take_deviations();
+        let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) = injector.into_windows().into_iter().unzip();
         let plan = numbers
             .iter()
             .map(|number| faults.faults[*number].clone())
@@ -42,50 +151,52 @@ impl RunRecord {
         for step in episodes.background.iter_mut().chain(in_runs) {
             step.fault = numbers.partition_point(|number| *number < step.fault);
         }
+        for (fault, _) in &mut deviations {
+            *fault = numbers.partition_point(|number| *number < *fault);
+        }
         RunRecord {
-            events: Vec::new(),
-            observations: Vec::new(),
-            answers: Vec::new(),
-            locks: Vec::new(),
-            transactions: Vec::new(),
             load,
+            evidence_counts: windows.iter().map(|window| window.evidence.len()).collect(),
             windows,
             plan,
+            deviations,
             episodes,
-            samples: Vec::new(),
-            requests: Vec::new(),
-            final_reads_from: None,
-            final_integrity_errors: 0,
-            final_write_acknowledged: None,
-            unread_nodes: None,
-            probes: Default::default(),
-            file_operations: Vec::new(),
-            errors: RunErrors::default(),
             unreported_damage,
-            interrupted: false,
-            stalls: Vec::new(),
-            halt: None,
-            unsupported_checks: Vec::new(),
-            settings_in_force: Settings::default(),
-            latencies: None,
-            messages: None,
-            deadlines: None,
-            agreement: None,
-            client_breaks: Vec::new(),
-            shard_waits: Vec::new(),
+            ..RunRecord::default()
         }
+    }
+
+    /// Whether the write after the final reads was acknowledged, if there was one that counts.
+    pub(super) fn final_write(&self) -> Option<bool> {
+        self.final_write_acknowledged
+            .filter(|_| !self.ended_for_missing_key)
+    }
+
+    /// Whether the load has run to its end. One that was stopped says nothing about the remaining faults and recoveries.
+    pub(super) fn has_whole_load(&self) -> bool {
+        self.halt
+            .as_ref()
+            .is_none_or(|halt| self.final_reads_from.is_some() && halt.seen >= self.load.ended)
     }
 
     /// What each fault did.
     pub(super) fn effects(&self, scenario: &Scenario) -> Vec<FaultEffect> {
         /// The key of an operation, and the framing of a protocol.
         const OVERHEAD_BYTES: u64 = 128;
+        if let Some(incomplete) = &self.incomplete {
+            return incomplete.effects.clone();
+        }
         let bytes =
             self.load.load.counts.total() * (u64::from(scenario.workload.value_size.value) + OVERHEAD_BYTES);
         let seconds = Duration::from_nanos(self.load.ended.saturating_sub(self.load.started)).as_secs();
         let faults = self.windows.iter().zip(&self.plan);
         faults
-            .map(|(window, planned)| planned.kind.effect(window, bytes / seconds.max(1)))
+            .enumerate()
+            .map(|(index, (window, planned))| {
+                let own = self.deviations.iter().filter(|(fault, _)| *fault == index);
+                let deviations: Vec<Deviation> = own.map(|(_, deviation)| *deviation).collect();
+                planned.kind.effect(window, &deviations, bytes / seconds.max(1))
+            })
             .collect()
     }
 

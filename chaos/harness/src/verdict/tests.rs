@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{CheckStatus, Load, Outcome, Role, ScanAnswer};
+use record::{CheckStatus, Outcome, Role, ScanAnswer};
 
 use super::nodes::{crash_check, damage_noticed};
 use super::*;
@@ -10,7 +10,7 @@ use crate::cluster::ClusterError;
 use crate::fault::tests::window;
 use crate::node::Cause;
 use crate::scenario::Demands;
-use crate::testbed::RunErrors;
+use crate::testbed::{RunErrors, Stall};
 
 fn scenario(faults: &str) -> Scenario {
     let text = format!(
@@ -21,42 +21,15 @@ fn scenario(faults: &str) -> Scenario {
 
 pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
     RunRecord {
-        events: Vec::new(),
-        observations: Vec::new(),
-        answers: Vec::new(),
-        locks: Vec::new(),
-        transactions: Vec::new(),
-        load: LoadPeriod {
-            load: Load::default(),
-            response_times: Latencies::default(),
-            started: 0,
-            ended: 0,
-        },
-        windows: Vec::new(),
         plan: scenario.expand(),
-        episodes: record::Episodes::default(),
-        samples: Vec::new(),
-        requests: Vec::new(),
-        final_reads_from: None,
-        final_integrity_errors: 0,
-        final_write_acknowledged: None,
-        unread_nodes: None,
-        probes: Default::default(),
-        file_operations: Vec::new(),
-        errors: RunErrors::default(),
-        unreported_damage: Vec::new(),
-        interrupted: false,
-        stalls: Vec::new(),
-        halt: None,
-        unsupported_checks: Vec::new(),
-        settings_in_force: Settings::new(),
-        latencies: None,
-        messages: None,
-        deadlines: None,
-        agreement: None,
-        client_breaks: Vec::new(),
-        shard_waits: Vec::new(),
+        ..RunRecord::default()
     }
+}
+
+/// The judgement of a record with these nodes.
+pub(super) fn verdict(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Judgement {
+    record.nodes = nodes.to_vec();
+    judge(scenario, record, &CheckOptions::default())
 }
 
 /// Somebody else kills n2.
@@ -72,8 +45,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         let mut record = empty_record(&scenario);
         record.final_write_acknowledged = Some(false);
         add_errors(&mut record.errors);
-        let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-        let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict;
+        let verdict = verdict(&scenario, &["n1".to_owned()], &mut record).verdict;
         (verdict.outcome, verdict.reason)
     };
     let (outcome, outage) = judged(|_| {});
@@ -104,8 +76,7 @@ fn a_note_changes_only_the_reason() {
     let judged = |notes: Vec<String>| {
         let mut record = empty_record(&scenario);
         record.errors.notes = notes;
-        let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-        verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict
+        verdict(&scenario, &["n1".to_owned()], &mut record).verdict
     };
     let plain = judged(Vec::new());
     let noted = judged(vec!["the log of n1 is missing".to_owned()]);
@@ -128,8 +99,7 @@ fn unreported_corruption_is_a_violation() {
         (CheckStatus::Violation, record.unreported_damage[0].clone())
     );
     // The verdict reports it too, although nothing else was observed.
-    let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-    let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict;
+    let verdict = verdict(&scenario, &["n1".to_owned()], &mut record).verdict;
     assert_eq!(verdict.outcome, Outcome::Violation);
 }
 
@@ -177,7 +147,7 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     };
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
-    let converge = |is_external| {
+    let mut converge = |is_external| {
         let context = CheckContext {
             guarantees: &Guarantees::linearizable(),
             demands: &Demands::default(),
@@ -188,7 +158,8 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
                 replicas: &nodes,
             },
         };
-        let checks = node_checks(&scenario, context, &record, is_external);
+        record.is_external = is_external;
+        let checks = node_checks(&scenario, context, &record);
         let check = checks.iter().find(|check| check.name == "converges");
         check.unwrap().status == CheckStatus::Pass
     };
@@ -348,11 +319,8 @@ fn with_damage(name: CheckName, is_strict: bool, fill: impl Fn(&mut RunRecord)) 
     record.errors.damage.begin("n1", 100);
     record.errors.damage.end("n1", 200);
     fill(&mut record);
-    let (measured, demands) = (
-        measure(&scenario, &nodes, &mut record),
-        Demands::default().or_strict(is_strict),
-    );
-    let checks = verdict(&scenario.clone().demanding(demands), &nodes, &record, &measured)
+    let demands = Demands::default().or_strict(is_strict);
+    let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record)
         .verdict
         .checks;
     checks.iter().find(|check| check.name == name).unwrap().status
@@ -416,9 +384,8 @@ fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
             window(&["n3"], 5 * SECOND, kill_ends * SECOND),
         ];
         record.final_write_acknowledged = Some(false);
-        let measured = measure(&scenario, &nodes, &mut record);
         let demands = Demands::default().or_strict(is_strict);
-        let checks = verdict(&scenario.clone().demanding(demands), &nodes, &record, &measured)
+        let checks = verdict(&scenario.clone().demanding(demands), &nodes, &mut record)
             .verdict
             .checks;
         let check = checks
@@ -456,8 +423,7 @@ fn damage_explains_a_later_outage_only_if_the_cluster_has_lost_writes_to_it() {
         record.events = events.into();
         record.final_reads_from = Some(200 * SECOND);
         record.final_write_acknowledged = Some(false);
-        let measured = measure(&scenario, &nodes, &mut record);
-        let checks = verdict(&scenario, &nodes, &record, &measured).verdict.checks;
+        let checks = verdict(&scenario, &nodes, &mut record).verdict.checks;
         let check = checks.iter().find(|check| check.name == CheckName::ServesAgain);
         assert_eq!(check.unwrap().status, expected, "{checks:#?}");
     }

@@ -1,6 +1,6 @@
 //! `chaos check`.
 
-mod recorded;
+mod run;
 mod transactions;
 
 use std::path::{Path, PathBuf};
@@ -13,26 +13,21 @@ use checker::transactions::Isolation;
 use checker::transactions::internal::{Loaded, load_either};
 use checker::{self, Options};
 use clap::Args;
+use edges::output::Destination;
 use edges::say;
 use indicatif::ProgressStyle;
 use record::answers::Answer;
-use record::{CheckName, EvidenceLevel};
+use record::{Check, CheckName, CheckStatus, Event, Nanos, Observation, RecordError, RunFolder, Verdict};
 use reports::cli::run_path;
-use reports::record::{
-    Anomaly, Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, Run, RunFolder, RunKind,
-    Timeline, Verdict,
-};
-use reports::{JudgedRun, with_causes};
+use reports::with_causes;
 
-use self::recorded::RecordedRun;
 use super::evidence::EvidenceArgs;
 use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
-use crate::analysis::coverage;
-use crate::analysis::history::Judged;
 use crate::runner::SCENARIO_FILE;
-use crate::scenario::{Demands, Scenario};
-use crate::verdict::{Answers, Judgement, history_options, limit_checks, limit_history, locks};
+use crate::syntax::Span;
+use crate::verdict::folder::{FACTS_FILE, FolderError, RECORD_FILES, SavedRun, Terms};
+use crate::verdict::{Answers, Incomplete, Judgement, limit_history};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -58,7 +53,9 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "MODEL", conflicts_with = "strict")]
     isolation: Option<Isolation>,
 
-    /// For a file of transactions: also write a page that draws the anomalies.
+    /// For a run or a file of transactions: also write a page with this verdict.
+    ///
+    /// The page of a run links to its logs and files, so put it into the run folder.
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
 
@@ -89,6 +86,14 @@ pub(super) struct CheckArgs {
     /// For a run: count an anomaly as a violation even if the manual of the store allows it.
     #[arg(long)]
     strict: bool,
+    /// For a run: the deadline for a recovery [default: as in the scenario in the run folder].
+    ///
+    /// If the run has stopped waiting before this deadline, the check is inconclusive.
+    #[arg(long, value_name = "DURATION")]
+    recovers_within: Option<Span>,
+    /// For a run: the deadline for all nodes to reach the same state [default: as in the scenario in the run folder].
+    #[arg(long, value_name = "DURATION")]
+    converges: Option<Span>,
 
     #[command(flatten)]
     evidence: EvidenceArgs,
@@ -96,6 +101,27 @@ pub(super) struct CheckArgs {
     /// Print one JSON document on standard output.
     #[arg(long)]
     json: bool,
+}
+
+impl CheckArgs {
+    fn terms(&self) -> Terms {
+        Terms {
+            is_strict: self.strict,
+            evidence: self.evidence.level,
+            recovers_within: self.recovers_within,
+            converges: self.converges,
+        }
+    }
+
+    fn history_options(&self) -> Options {
+        Options {
+            model: self.model.clone(),
+            initial: self.initial.clone(),
+            final_reads_from: self.final_reads_from.map(|from| from.as_nanos() as Nanos),
+            search_budget: self.budget,
+            ..Options::default()
+        }
+    }
 }
 
 fn parse_steps(text: &str) -> Result<usize, String> {
@@ -108,35 +134,61 @@ fn parse_steps(text: &str) -> Result<usize, String> {
 pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let history = run_path(&arguments.history);
     let arguments = &CheckArgs { history, ..arguments };
+    let has_facts = arguments.history.join(FACTS_FILE).exists();
     let path = match locate(&arguments.history) {
         Ok(path) => path,
+        // A run that has failed before its load has no history.
+        Err(_) if has_facts => arguments.history.clone(),
         Err(error) => return load_failed(&error.into()),
     };
     // The folder of another tool has several histories.
     if path != arguments.history && !path.ends_with("history.jsonl") {
         say!("reading {}", path.display());
     }
-    if let Some(file) = &arguments.export
-        && is_same_file(&path, file).unwrap_or(false)
-    {
-        return usage_error(format!(
-            "error: --export would overwrite the history, {}",
-            path.display()
-        ));
+    if let Some(problem) = overwritten_input(arguments, &path) {
+        return usage_error(format!("error: {problem}"));
     }
     // A pipe stays open, so that its reader waits for the export.
     let _export = match arguments.export.as_deref().map(open_output).transpose() {
         Ok(opened) => opened,
         Err(error) => return usage_error(error),
     };
-    let report = match transactions::open_report(arguments, &path) {
+    let report = match arguments.report.as_deref().map(open_output).transpose() {
         Ok(opened) => opened,
         Err(error) => return usage_error(error),
     };
     let started = Instant::now();
+    let folder = match RunFolder::open(&arguments.history) {
+        Ok(folder) => Some(folder),
+        Err(error) if !arguments.history.is_dir() || matches!(error, RecordError::NotARun { .. }) => None,
+        Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
+    };
+    if let Some(folder) = folder
+        .as_ref()
+        .filter(|folder| has_facts || folder.file(SCENARIO_FILE).exists())
+    {
+        match SavedRun::read(folder, arguments.terms()) {
+            Ok(saved) => return run::check(arguments, folder, saved, started, report),
+            Err(FolderError::Scenario(error)) if has_facts => return usage_error(error.to_string()),
+            Err(FolderError::Scenario(error)) => say!(
+                "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
+                 does not guarantee to pass them\n{error}"
+            ),
+            Err(FolderError::History(error)) => return load_failed(&error),
+            Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
+        }
+    }
+    if arguments.terms().has_deadline() {
+        return usage_error(format!(
+            "error: {}: a history has no deadlines; name the folder of a run of `chaos`",
+            path.display()
+        ));
+    }
+
     match read_history(&path, arguments.format) {
         Ok((Loaded::Operations(history), is_truncated)) => {
-            check_operations(arguments, &path, *history, is_truncated, started)
+            check_operations(arguments, folder.as_ref(), *history, is_truncated, started)
+                .unwrap_or_else(|problem| usage_error(format!("error: {}: {problem}", path.display())))
         }
         Ok((Loaded::Transactions(history), is_truncated)) => {
             transactions::check_file(arguments, &path, &history, is_truncated, started, report)
@@ -145,119 +197,102 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     }
 }
 
-/// Checks a history of operations on single keys, and the rest of its run if it has one. The reading began at `started`.
+/// The problem if an output would replace the `history`, or another file of its record.
+fn overwritten_input(arguments: &CheckArgs, history: &Path) -> Option<String> {
+    let of_run = RECORD_FILES.map(|name| ("a file of the run", arguments.history.join(name)));
+    let mut inputs = [("the history", history.to_owned())].into_iter().chain(of_run);
+    inputs.find_map(|(what, input)| {
+        let mut outputs = [("--export", &arguments.export), ("--report", &arguments.report)].into_iter();
+        let (flag, _) = outputs.find(|(_, file)| {
+            file.as_ref()
+                .is_some_and(|file| is_same_file(&input, file).unwrap_or(false))
+        })?;
+        Some(format!("{flag} would overwrite {what}, {}", input.display()))
+    })
+}
+
+/// Checks a history of operations on single keys that has no scenario. The reading began at `started`.
 fn check_operations(
     arguments: &CheckArgs,
-    path: &Path,
+    folder: Option<&RunFolder>,
     mut history: History,
     is_truncated: bool,
     started: Instant,
-) -> ExitCode {
+) -> Result<ExitCode, String> {
     let read = started.elapsed();
-    let folder = RunFolder::open(&arguments.history).ok();
-    let manifest = folder
-        .as_ref()
-        .and_then(|folder| folder.read_manifest().ok().flatten());
-    let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
-    let level = arguments.evidence.level.unwrap_or(demands.evidence());
-    let demands = demands.or_strict(arguments.strict).with_evidence(level);
-    let scenario = recorded_scenario(&arguments.history)
-        .map(|scenario| scenario.demanding(demands).with_demanded_checks());
-    if let Some(problem) = transactions::misplaced_flag(arguments, scenario.as_ref()) {
-        return usage_error(format!("error: {}: {problem}", path.display()));
+    if arguments.report.is_some() {
+        return Err("--report is only for a run of `chaos`, or a file of transactions".to_owned());
     }
-    let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
-    let effects = folder
-        .as_ref()
-        .filter(|_| !timeline.faults.is_empty())
-        .map(RunFolder::read_effects);
-    let effects = match effects.transpose() {
-        Ok(effects) => effects.unwrap_or_default(),
-        Err(error) => return usage_error(format!("error: {error}")),
-    };
-    let final_reads_from = final_reads_flag(arguments).or(timeline.final_reads_from);
-    let options = match check_options(arguments, &history, scenario.as_ref(), final_reads_from) {
-        Ok(options) => options,
-        Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
-    };
-    let (observations, answers) = match recorded_answers(&arguments.history) {
-        Ok(recorded) => recorded,
-        Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
-    };
+    if arguments.isolation.is_some() {
+        return Err(transactions::NO_TRANSACTIONS.to_owned());
+    }
+    let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
+    let demands = arguments.terms().demands(manifest.as_ref());
+    let (level, mut options) = (demands.evidence(), arguments.history_options());
+    options.model = Some(data_type(arguments, &history)?.to_owned());
+    options.final_reads_from = options
+        .final_reads_from
+        .or_else(|| folder?.read_timeline().ok()??.final_reads_from);
+    let (observations, answers) =
+        recorded_answers(&arguments.history).map_err(|error| with_causes(&error))?;
     let answers = Answers {
         observations: &observations,
         answers: &answers,
-        final_reads_from,
+        final_reads_from: options.final_reads_from,
     };
     let left_out = limit_history(&mut history, &options, level);
-    let run = scenario.as_ref().map(|scenario| RecordedRun {
-        scenario,
-        folder: folder.as_ref(),
-        manifest: manifest.as_ref(),
-        timeline: &timeline,
-        effects: &effects,
-        answers,
-    });
-    let judged = match &run {
-        Some(run) => run.judge(&history, &options, arguments.isolation),
-        None => Ok(Judged {
-            checks: [
-                checker::check(&history, &options),
-                answers.check_alone(&history, level),
-            ]
-            .concat(),
-            anomalies: Vec::new(),
-        }),
-    };
-    let Judged {
-        mut checks,
-        mut anomalies,
-    } = match judged {
-        Ok(judged) => judged,
-        Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
-    };
-    checks.extend(left_out);
-    if let Some((scenario, folder)) = scenario.as_ref().zip(folder.as_ref()) {
-        locks::add_recorded(scenario, folder, &mut checks, &mut anomalies);
-    }
-    checks.extend(is_truncated.then(truncated));
-    let recorded = match recorded_verdict(&arguments.history) {
-        Ok(recorded) => recorded,
-        Err(error) => return usage_error(format!("error: {error}")),
-    };
-    let coverage = scenario
-        .as_ref()
-        .and_then(|_| coverage(&history, options.final_reads_from));
-    let mut judgement = with_recorded(checks, anomalies, coverage, recorded, level);
-    if let Some(scenario) = &scenario {
-        judgement.explain_reads(scenario.workload.reads);
-    }
+    let mut checks = checker::check(&history, &options);
+    checks.extend(answers.check_alone(&history, level));
+    checks.extend(left_out.into_iter().chain(is_truncated.then(truncated)));
+    let recorded = folder
+        .map(Incomplete::of)
+        .transpose()
+        .map_err(|error| with_causes(&error))?;
+    let mut judgement = recorded
+        .unwrap_or_default()
+        .conclude(checks, Vec::new(), None, &demands);
     judgement.name_evidence(level);
     judgement.lead_with_loss();
-    let Judgement { verdict, anomalies } = judgement;
-    let text = if arguments.json {
-        serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
+    print_stdout(if arguments.json {
+        json(&judgement)
     } else {
-        let (checked, operations) = (started.elapsed() - read, history.operations().len());
-        let operations = reports::count(operations, "operation");
-        let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
-        let run = Run {
-            verdict: Some(verdict.clone()),
-            timeline: Some(timeline),
-            ..Run::default()
-        };
-        let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
-        opening.unwrap_or_default() + &format_verdict(&verdict) + &took
-    };
-    print_stdout(text);
-    let exported = arguments
+        format_verdict(&judgement.verdict) + &times(history.operations().len(), read, started)
+    });
+    let is_exported = arguments
         .export
         .as_ref()
         .is_none_or(|file| write_export(&history, file));
+    Ok(exit_code(&judgement.verdict, is_exported))
+}
+
+fn json(judgement: &Judgement) -> String {
+    let document = judgement.verdict.document(&judgement.anomalies);
+    serde_json::to_string(&document).expect("a verdict is plain data") + "\n"
+}
+
+/// The last line, for a reading that began at `started` and took `read`.
+fn times(operations: usize, read: Duration, started: Instant) -> String {
+    let (checked, operations) = (started.elapsed() - read, reports::count(operations, "operation"));
+    format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n")
+}
+
+/// An output that could not be written fails a pass, and hides no other outcome.
+fn exit_code(verdict: &Verdict, are_outputs_written: bool) -> ExitCode {
     match verdict.outcome.exit_code() {
-        0 if !exported => ExitCode::from(EXIT_FAILED),
+        0 if !are_outputs_written => ExitCode::from(EXIT_FAILED),
         code => ExitCode::from(code),
     }
+}
+
+/// Writes the page if `--report` asks for it. Returns false after an error.
+fn write_report(arguments: &CheckArgs, report: Option<Destination>, page: impl FnOnce() -> String) -> bool {
+    let Some((report, file)) = report.zip(arguments.report.as_ref()) else {
+        return true;
+    };
+    let written = report.write(page().as_bytes());
+    written
+        .inspect_err(|error| say!("error: cannot write {}: {error}", file.display()))
+        .is_ok()
 }
 
 fn truncated() -> Check {
@@ -265,70 +300,8 @@ fn truncated() -> Check {
     CheckName::Complete.check(CheckStatus::Inconclusive, what)
 }
 
-/// The verdict from the end of the run; absent for a history that is not from a run.
-fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
-    if !path.is_dir() {
-        return Ok(None);
-    }
-    let folder = match RunFolder::open(path) {
-        Err(RecordError::NotARun { .. }) => return Ok(None),
-        folder => folder?,
-    };
-    let is_run = folder
-        .read_manifest()?
-        .is_some_and(|run| run.kind == RunKind::Chaos);
-    let unfinished = || Verdict {
-        outcome: Outcome::Inconclusive,
-        reason: "the run was killed before its verdict, so only its history was checked".to_owned(),
-        checks: Vec::new(),
-    };
-    if is_run {
-        Ok(Some(folder.read_verdict()?.unwrap_or_else(unfinished)))
-    } else {
-        Ok(None)
-    }
-}
-
-/// Adds the recorded checks of nodes, faults and recoveries, which a history cannot reproduce.
-fn with_recorded(
-    mut checks: Vec<Check>,
-    anomalies: Vec<Anomaly>,
-    coverage: Option<String>,
-    recorded: Option<Verdict>,
-    level: EvidenceLevel,
-) -> Judgement {
-    let Some(recorded) = recorded else {
-        limit_checks(&mut checks, level);
-        return Judgement::new(checks, anomalies, coverage);
-    };
-    let is_new = |check: &Check| checks.iter().all(|judged| judged.name != check.name);
-    let others: Vec<Check> = recorded.checks.into_iter().filter(is_new).collect();
-    // A run that ended without these checks never got to them.
-    let is_unfinished =
-        others.is_empty() || matches!(recorded.outcome, Outcome::Error | Outcome::Interrupted);
-    checks.extend(others.into_iter().map(|check| Check {
-        detail: format!("as recorded: {}", check.detail),
-        ..check
-    }));
-    limit_checks(&mut checks, level);
-    let mut judgement = Judgement::new(checks, anomalies, coverage);
-    let verdict = &mut judgement.verdict;
-    // The errors of the run may explain why the store did not recover.
-    let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);
-    if is_excused || (is_unfinished && recorded.outcome > verdict.outcome) {
-        (verdict.outcome, verdict.reason) = (recorded.outcome, recorded.reason);
-    }
-    judgement
-}
-
-/// The checks that the scenario and the command line ask for; without a scenario, all of them. Returns an error if an option does
-/// not fit the data type of the history.
-fn check_options(
-    arguments: &CheckArgs,
-    history: &History,
-    scenario: Option<&Scenario>,
-    final_reads_from: Option<Nanos>,
-) -> Result<Options, String> {
+/// The data type of the keys. Returns an error if an option does not fit it.
+fn data_type(arguments: &CheckArgs, history: &History) -> Result<&'static str, String> {
     let data_type =
         checker::data_type(history, arguments.model.as_deref()).map_err(|error| error.to_string())?;
     if let Some(initial) = &arguments.initial {
@@ -347,31 +320,12 @@ fn check_options(
             }
         }
     }
-    let from_flag = final_reads_flag(arguments);
-    if from_flag.is_some() && data_type != "register" {
+    if arguments.final_reads_from.is_some() && data_type != "register" {
         return Err(format!(
             "--final-reads-from requires registers, but the keys are {data_type}s"
         ));
     }
-    let requested = match scenario {
-        Some(scenario) => history_options(scenario, final_reads_from),
-        None => Options {
-            final_reads_from,
-            ..Options::default()
-        },
-    };
-    Ok(Options {
-        model: Some(data_type.to_owned()),
-        initial: arguments.initial.clone(),
-        // The flag asks for lost writes even if the scenario allows them.
-        final_reads_from: from_flag.or(requested.final_reads_from),
-        search_budget: arguments.budget,
-        ..requested
-    })
-}
-
-fn final_reads_flag(arguments: &CheckArgs) -> Option<Nanos> {
-    arguments.final_reads_from.map(|from| from.as_nanos() as Nanos)
+    Ok(data_type)
 }
 
 fn write_export(history: &History, file: &Path) -> bool {
@@ -463,51 +417,4 @@ fn recorded_answers(folder: &Path) -> Result<(Vec<Observation>, Vec<Answer>), Re
         observations.map(|lines| lines.events).unwrap_or_default(),
         folder.read_answers()?,
     ))
-}
-
-/// The scenario, if `folder` is a run that has one. Prints a note if it cannot be read.
-fn recorded_scenario(folder: &Path) -> Option<Scenario> {
-    let path = folder.join(SCENARIO_FILE);
-    if !path.exists() {
-        return None;
-    }
-    let note = "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
-                does not guarantee to pass them";
-    // The version that recorded the run may have accepted settings that are refused now.
-    let unchecked = || {
-        let mut scenario = Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
-        scenario.cluster.target.value = scenario.cluster.target.resolved(folder).ok()?;
-        Some(scenario)
-    };
-    let scenario = Scenario::load(&path).or_else(|error| unchecked().ok_or(error));
-    scenario.inspect_err(|error| say!("{note}\n{error}")).ok()
-}
-
-/// The timeline, if `folder` is a run that has one.
-fn recorded_timeline(folder: &Path) -> Option<Timeline> {
-    RunFolder::open(folder).ok()?.read_timeline().ok()?
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_outage_that_the_run_has_excused_stays_excused() {
-        let detail = "no write was acknowledged for 9 s".to_owned();
-        let outage = Check::new("recovers_within", CheckStatus::Liveness, detail);
-        for outcome in [Outcome::Liveness, Outcome::Error] {
-            let recorded = Verdict {
-                outcome,
-                reason: "as printed by the run".to_owned(),
-                checks: vec![outage.clone()],
-            };
-            assert_eq!(
-                with_recorded(Vec::new(), Vec::new(), None, Some(recorded), EvidenceLevel::All)
-                    .verdict
-                    .outcome,
-                outcome
-            );
-        }
-    }
 }

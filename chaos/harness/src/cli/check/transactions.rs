@@ -4,43 +4,18 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use checker::history::is_same_file;
 use checker::transactions::History;
 use checker::transactions::internal::judge;
 use edges::output::Destination;
-use edges::say;
 use record::{Anomaly, CheckStatus, Verdict};
 use reports::internal::{proof_lines, render_check};
 
-use super::super::outputs::open_output;
-use super::super::{EXIT_FAILED, print_stdout, usage_error};
-use super::{CheckArgs, format_verdict, truncated};
-use crate::scenario::Scenario;
+use super::super::{print_stdout, usage_error};
+use super::{CheckArgs, exit_code, format_verdict, truncated, write_report};
 
-/// Checks that the file of `--report` can be written, if there is one. `history` is the file that is read.
-pub(super) fn open_report(arguments: &CheckArgs, history: &Path) -> Result<Option<Destination>, String> {
-    let Some(file) = &arguments.report else {
-        return Ok(None);
-    };
-    if is_same_file(history, file).unwrap_or(false) {
-        return Err(format!(
-            "error: --report would overwrite the history, {}",
-            history.display()
-        ));
-    }
-    open_output(file).map(Some)
-}
-
-/// What is wrong if a flag for transactions is given for operations on single keys, or for their run.
-pub(super) fn misplaced_flag(arguments: &CheckArgs, run: Option<&Scenario>) -> Option<&'static str> {
-    if arguments.report.is_some() {
-        return Some("--report is only for a file of transactions; a run has its report.html");
-    }
-    let has_transactions = run.is_some_and(|scenario| scenario.workload.transactions.is_some());
-    (arguments.isolation.is_some() && !has_transactions).then_some(
-        "--isolation is for transactions, and this history has none; leave it out to check linearizability",
-    )
-}
+/// The refusal of `--isolation` for operations on single keys.
+pub(super) const NO_TRANSACTIONS: &str =
+    "--isolation is for transactions, and this history has none; leave it out to check linearizability";
 
 /// Checks the transactions in the file at `path`, whose reading began at `started`.
 pub(super) fn check_file(
@@ -85,14 +60,7 @@ pub(super) fn check_file(
         )
     });
     let page = || render_check(&path.display().to_string(), &verdict, anomalies);
-    let written = report.map_or(Ok(()), |report| report.write(page().as_bytes()));
-    if let Some((error, file)) = written.as_ref().err().zip(arguments.report.as_ref()) {
-        say!("error: cannot write {}: {error}", file.display());
-    }
-    match verdict.outcome.exit_code() {
-        0 if written.is_err() => ExitCode::from(EXIT_FAILED),
-        code => ExitCode::from(code),
-    }
+    exit_code(&verdict, write_report(arguments, report, page))
 }
 
 /// The verdict, and the transactions of its proof.

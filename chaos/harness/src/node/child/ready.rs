@@ -5,7 +5,7 @@ use nix::sys::signal::Signal;
 use stores::target::{Attempts, Started};
 
 use super::ChildNode;
-use crate::node::{Node, NodeError, START_LIMIT};
+use crate::node::{LateStart, Node, NodeError};
 use crate::store::{ProbeConnection, Protocol};
 
 impl ChildNode {
@@ -36,10 +36,18 @@ impl ChildNode {
             };
             if !attempts.pause().await {
                 return Err(match missing {
-                    Some(why) => self.crashed(
-                        format!("was not ready within {limit:?} {START_LIMIT}: {why}"),
-                        None,
-                    ),
+                    Some(missing) => {
+                        let late = LateStart {
+                            limit,
+                            missing,
+                            log: self.node_spec.log.clone(),
+                            tail: self.cause_in_log(),
+                        };
+                        late.of(
+                            self.name().to_owned(),
+                            self.command.as_std().get_program().display().to_string(),
+                        )
+                    }
                     None => NodeError::NotReady {
                         node: self.name().to_owned(),
                         port: self.probed_ports().last().map_or(0, |(port, _)| *port),

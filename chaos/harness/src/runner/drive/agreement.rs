@@ -1,20 +1,20 @@
-//! The check `converges` for a store file: by the digests of its nodes, or else by reading every key at each of them.
+//! Compares the nodes of a store file: by their digests, or else by reading every key at each of them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use loadgen::{Client, Outcome, Workload};
-use record::format::{count, count_all};
-use record::{CheckName, CheckStatus, Nanos, NodeSample};
+use record::{Nanos, NodeSample};
 use stores::outcome::Answer;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::fault::Deadline;
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::testbed::DamageLog;
-use crate::verdict::Agreement;
+use crate::verdict::agreement::{
+    DIGEST_MARGIN, DigestComparison, Held, Holdings, OpenKeys, ReadComparison, differ,
+};
+use crate::verdict::{Round, Wait};
 
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// After so many errors in a row, a node gets no more reads in this round.
@@ -23,12 +23,6 @@ pub(super) const ERRORS_MAX: usize = 3;
 const READERS_MAX: usize = 16;
 const READER_KEYS_MIN: usize = 32;
 pub(super) const ROUND_PAUSE: Duration = Duration::from_millis(200);
-
-/// In place of the name of a value, for a text that no client has written.
-const CORRUPT: &str = "a corrupt value";
-
-/// What some nodes hold, by their names: a digest, or the name of a value.
-type Holdings = BTreeMap<String, String>;
 
 /// A client for each node, which asks no other one.
 pub(super) struct Readers {
@@ -64,65 +58,47 @@ impl Readers {
     }
 
     /// Reads the keys at all nodes, until as many as before the faults return the same value for each.
-    pub(super) async fn compare(&self, keys: &[Arc<str>], deadline: &Deadline) -> Agreement {
+    pub(super) async fn compare(&self, keys: &[Arc<str>], limit: Duration) -> ReadComparison {
+        let mut comparison = ReadComparison {
+            nodes: self.clients.iter().map(|(node, _)| node.clone()).collect(),
+            serving: self.serving,
+            has_shards: self.has_shards,
+            keys: keys.len(),
+            wait: None,
+        };
         if self.serving < 2 {
-            return agreement(
-                CheckStatus::Skipped,
-                "fewer than two nodes serve reads of a key, and there are no digests to compare".to_owned(),
-            );
+            return comparison;
         }
-        let began = Instant::now();
-        let open = keys.iter().map(|key| (Arc::clone(key), Holdings::new()));
-        let mut open: BTreeMap<Arc<str>, Holdings> = open.collect();
+        let (since, mut previous) = (Instant::now(), None);
+        let mut open: OpenKeys = keys
+            .iter()
+            .map(|key| (Arc::clone(key), Holdings::new()))
+            .collect();
         loop {
-            let is_last = began.elapsed() >= deadline.limit;
+            let began = since.elapsed();
             self.read_round(&mut open).await;
-            // Shards may have different numbers of replicas.
-            let needed = if self.has_shards { 1 } else { self.serving };
-            open.retain(|_, held| held.len() < needed || differ(held));
-            if open.is_empty() {
-                let nodes = if self.has_shards {
-                    "the nodes of each shard that answered".to_owned()
-                } else {
-                    count(self.serving, "node")
-                };
-                let keys = count_all(keys.len(), "key");
-                let took = began.elapsed().as_secs_f64();
-                return agreement(
-                    CheckStatus::Pass,
-                    format!("{nodes} returned the same values for {keys} after {took:.2} s"),
-                );
+            open.retain(|_, held| comparison.is_open(held));
+            let round = Round {
+                began,
+                ended: since.elapsed(),
+                seen: open.clone(),
+            };
+            if began >= limit || ReadComparison::is_decided(&open) {
+                comparison.wait = Some(Wait::new(previous, round));
+                return comparison;
             }
-            if let Some(undecided) = only_corrupt(&open) {
-                return undecided;
-            }
-            if is_last {
-                return self.disagreement(&open, deadline);
-            }
+            previous = Some(round);
             sleep(ROUND_PAUSE).await;
         }
     }
 
-    /// Withdraws a finding of different digests if all nodes return the same values. That is no pass: they may forward their reads.
-    pub(super) async fn confirm(&self, by_digests: Agreement, keys: &[Arc<str>]) -> Agreement {
-        if by_digests.differing.is_none() || self.serving < self.clients.len() {
-            return by_digests;
-        }
-        let deadline = Deadline::written(READ_TIMEOUT, "the comparison by reads");
-        let by_reads = self.compare(keys, &deadline).await.check;
-        if by_reads.status != CheckStatus::Pass {
-            return by_digests;
-        }
-        let detail = format!(
-            "the digests differ, but {}: either `digest` in `status` depends on more than the data, such as its order, or the nodes \
-             differ where these reads do not show it; {}",
-            by_reads.detail, by_digests.check.detail
-        );
-        agreement(CheckStatus::Inconclusive, detail)
+    /// Whether all nodes answered reads before any fault.
+    pub(super) fn all_serve(&self) -> bool {
+        self.serving >= self.clients.len()
     }
 
     /// Replaces the holdings of each key with what the nodes return now.
-    async fn read_round(&self, open: &mut BTreeMap<Arc<str>, Holdings>) {
+    async fn read_round(&self, open: &mut OpenKeys) {
         let mut readers = JoinSet::new();
         let keys: Vec<Arc<str>> = open.keys().cloned().collect();
         for keys in keys.chunks(keys.len().div_ceil(self.readers_max).max(READER_KEYS_MIN)) {
@@ -138,49 +114,10 @@ impl Readers {
             }
         }
     }
-
-    fn disagreement(&self, open: &BTreeMap<Arc<str>, Holdings>, deadline: &Deadline) -> Agreement {
-        let different: Vec<_> = open.iter().filter(|(_, held)| differ(held)).collect();
-        let Some((key, held)) = different.first() else {
-            let names = self.clients.iter().map(|(node, _)| node.as_str());
-            let silent: Vec<&str> = names
-                .filter(|node| open.values().any(|held| !held.contains_key(*node)))
-                .collect();
-            let what = format!(
-                "{} served reads before the faults, but {} did not answer them",
-                count(self.serving, "node"),
-                silent.join(", ")
-            );
-            return agreement(CheckStatus::Liveness, too_late(&what, deadline));
-        };
-        let what = format!(
-            "{} with different values, such as {key}: {}",
-            count(different.len(), "key"),
-            listed(held)
-        );
-        let outsiders: BTreeSet<&String> = different.iter().flat_map(|(_, held)| outsiders(held)).collect();
-        Agreement {
-            differing: Some((outsiders.len() as u64, self.clients.len() as u64)),
-            ..agreement(CheckStatus::Liveness, too_late(&what, deadline))
-        }
-    }
-}
-
-/// The result if each of the `open` keys has a corrupt value at some node. The check `integrity` judges whether the damage explains that.
-fn only_corrupt(open: &BTreeMap<Arc<str>, Holdings>) -> Option<Agreement> {
-    let (key, held) = open.first_key_value()?;
-    let detail = format!(
-        "the nodes differ only in corrupt values, which they may have from a damaged node; {key}: {}",
-        listed(held)
-    );
-    let is_corrupt = |held: &Holdings| held.values().any(|value| value == CORRUPT);
-    open.values()
-        .all(is_corrupt)
-        .then(|| agreement(CheckStatus::Inconclusive, detail))
 }
 
 /// The values that a node returns. Without damage, a text that no client has written counts as an error, such as an error page.
-async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Vec<(Arc<str>, String)> {
+async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Vec<(Arc<str>, Held)> {
     let (mut values, mut errors) = (Vec::new(), 0);
     for key in keys {
         let name = match client
@@ -188,12 +125,12 @@ async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Ve
             .await
             .outcome
         {
-            Outcome::Ok(Answer::Read { value: None, .. }) => Some("no value".to_owned()),
+            Outcome::Ok(Answer::Read { value: None, .. }) => Some(Held::Absent),
             Outcome::Ok(Answer::Read {
                 value: Some(value), ..
             }) => Workload::name_of(&key, &value)
-                .or(has_damage.then_some(CORRUPT))
-                .map(str::to_owned),
+                .map(|name| Held::Named(name.to_owned()))
+                .or(has_damage.then_some(Held::Corrupt)),
             // The key belongs to another shard.
             Outcome::Failed(failure)
                 if client.target().has_shards() && failure.kind != record::OutcomeKind::TimeoutClient =>
@@ -217,8 +154,8 @@ pub(super) async fn compare_digests(
     monitor: &Monitor,
     nodes: &[String],
     from: Nanos,
-    deadline: &Deadline,
-) -> Option<Agreement> {
+    limit: Duration,
+) -> Option<DigestComparison> {
     let earlier = monitor.since(0);
     let has_digest = |node: &String| {
         earlier
@@ -229,39 +166,31 @@ pub(super) async fn compare_digests(
         return None;
     }
     let (began, mut known, mut held) = (Instant::now(), earlier.len(), Holdings::new());
-    while began.elapsed() < deadline.limit + 2 * SAMPLE_INTERVAL {
+    let mut previous = None;
+    loop {
         sleep(SAMPLE_INTERVAL).await;
         let samples = monitor.since(known);
         known += samples.len();
         let samples = samples
             .into_iter()
             .filter(|sample| sample.time >= from && nodes.contains(&sample.node));
-        held.extend(samples.filter_map(|sample| Some((sample.node, sample.digest?))));
-        if held.len() == nodes.len() && !differ(&held) {
-            let (nodes, took) = (count_all(nodes.len(), "node"), began.elapsed().as_secs_f64());
-            return Some(agreement(
-                CheckStatus::Pass,
-                format!("{nodes} reported the same digest after {took:.2} s"),
-            ));
+        held.extend(samples.filter_map(|sample| Some((sample.node, Held::Named(sample.digest?)))));
+        let at = began.elapsed();
+        let round = Round {
+            began: at,
+            ended: at,
+            seen: held.clone(),
+        };
+        if at >= limit + DIGEST_MARGIN || (held.len() == nodes.len() && !differ(&held)) {
+            return Some(DigestComparison {
+                nodes: nodes.len(),
+                from,
+                wait: Wait::new(previous, round),
+                by_reads: None,
+            });
         }
+        previous = Some(round);
     }
-    let what = format!(
-        "{} of {} reported a digest: {}",
-        held.len(),
-        count(nodes.len(), "node"),
-        listed(&held)
-    );
-    Some(if !differ(&held) {
-        agreement(CheckStatus::Liveness, too_late(&what, deadline))
-    } else if have_ever_agreed(&monitor.since(0)) {
-        Agreement {
-            differing: Some((outsiders(&held).count() as u64, nodes.len() as u64)),
-            ..agreement(CheckStatus::Liveness, too_late(&what, deadline))
-        }
-    } else {
-        let doubt = "no two nodes ever had the same digest, so `digest` in `status` probably depends on more than the data";
-        agreement(CheckStatus::Inconclusive, format!("{doubt}; {what}"))
-    })
 }
 
 /// Whether all digests are the same, whatever the load has written. Their agreement then shows nothing.
@@ -269,62 +198,4 @@ fn is_constant(samples: &[NodeSample]) -> bool {
     let mut digests = samples.iter().filter_map(|sample| sample.digest.as_ref());
     let first = digests.next();
     digests.all(|digest| Some(digest) == first)
-}
-
-fn have_ever_agreed(samples: &[NodeSample]) -> bool {
-    let mut first_with = BTreeMap::new();
-    let mut digests = samples
-        .iter()
-        .filter_map(|sample| Some((sample.digest.as_ref()?, &sample.node)));
-    digests.any(|(digest, node)| *first_with.entry(digest).or_insert(node) != node)
-}
-
-pub(super) fn agreement(status: CheckStatus, detail: String) -> Agreement {
-    Agreement {
-        check: CheckName::Converges.check(status, detail),
-        differing: None,
-    }
-}
-
-fn too_late(what: &str, deadline: &Deadline) -> String {
-    format!("no convergence: {what}; the deadline is {}", deadline.why)
-}
-
-fn differ(held: &Holdings) -> bool {
-    outsiders(held).next().is_some()
-}
-
-/// The nodes that do not hold what most of them do.
-fn outsiders(held: &Holdings) -> impl Iterator<Item = &String> {
-    let usual = held
-        .values()
-        .max_by_key(|one| held.values().filter(|other| other == one).count());
-    held.iter()
-        .filter(move |(_, one)| Some(*one) != usual)
-        .map(|(node, _)| node)
-}
-
-fn listed(held: &Holdings) -> String {
-    let parts: Vec<String> = held
-        .iter()
-        .map(|(node, one)| format!("{node} has {one:.40}"))
-        .collect();
-    parts.join(", ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_corrupt_value_excuses_no_difference_in_another_key() {
-        let held = |value: &str| Holdings::from([("n2".into(), value.into()), ("n3".into(), "a".into())]);
-        let mut open = BTreeMap::from([("k0".into(), held(CORRUPT))]);
-        assert_eq!(
-            only_corrupt(&open).map(|found| found.check.status),
-            Some(CheckStatus::Inconclusive)
-        );
-        open.insert("k1".into(), held("b"));
-        assert!(only_corrupt(&open).is_none());
-    }
 }

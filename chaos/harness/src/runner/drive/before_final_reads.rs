@@ -4,16 +4,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use loadgen::{ClientOptions, Route, Workload};
-use record::{CheckStatus, Nanos};
-use stores::store::Allows;
+use record::Nanos;
 
-use super::agreement::{Readers, agreement, compare_digests};
-use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT, FinalReadPlan};
+use super::agreement::{READ_TIMEOUT, Readers, compare_digests};
+use super::settle::{FINAL_READS_TIMEOUT, FinalReadPlan};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, node_reads};
 use crate::clients::Clients;
-use crate::fault::Deadline;
 use crate::scenario::Reads;
 use crate::testbed::DamageLog;
+use crate::verdict::agreement::Comparison;
 use crate::verdict::{ClientBreak, RunRecord, replicas};
 
 impl Driver<'_> {
@@ -38,33 +37,33 @@ impl Driver<'_> {
                         .to_owned(),
                 });
         }
-        let deadline = self.convergence_deadline(record);
+        let deadline = record.convergence_deadline(scenario);
         let nodes = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let keys = self.all_keys(workload);
         let (sound, since) = (damage.sound(&nodes), Instant::now());
         let readers = self.readers(damage)?;
-        let mut were_read = false;
-        let agreed = if !serves {
-            agreement(CheckStatus::Skipped, "the store does not serve".to_owned())
-        } else if let Some(agreed) = compare_digests(&self.monitor, &sound, self.clock.now(), &deadline).await
+        let comparison = if !serves {
+            Comparison::NotServing
+        } else if let Some(mut digests) =
+            compare_digests(&self.monitor, &sound, self.clock.now(), deadline.limit).await
         {
-            readers.confirm(agreed, &keys).await
+            if readers.all_serve() && digests.needs_confirmation(&deadline, &self.monitor.samples()) {
+                digests.by_reads = Some(Box::new(readers.compare(&keys, READ_TIMEOUT).await));
+            }
+            Comparison::Digests(digests)
         } else {
-            were_read = true;
-            readers.compare(&keys, &deadline).await
+            Comparison::Reads(readers.compare(&keys, deadline.limit).await)
         };
         if serves {
-            record.unread_nodes = self.wait_for_nodes(since, damage, record).await?;
+            record.node_reads = self.wait_for_nodes(since, damage, record).await?;
         }
-        let at_nodes = match agreed.check.status {
-            CheckStatus::Pass => !were_read || sound != nodes,
-            // If its reads may be stale, a node that differs may only be late.
-            CheckStatus::Liveness => !self.guarantees.allows(Allows::StaleReads),
-            // The corrupt values belong into the history.
-            CheckStatus::Inconclusive => were_read,
-            _ => false,
-        };
-        record.agreement = Some(agreed);
+        let at_nodes = comparison.needs_reads_at_nodes(
+            &deadline,
+            &self.monitor.samples(),
+            &self.guarantees,
+            sound == nodes,
+        );
+        record.comparison = Some(comparison);
         // If the nodes still differ, the leader is the least likely to be behind.
         let options = ClientOptions {
             read_route: self
@@ -81,18 +80,6 @@ impl Driver<'_> {
             // No node has all keys.
             at_nodes: at_nodes && !scenario.cluster.target.has_shards(),
         })
-    }
-
-    pub(super) fn convergence_deadline(&self, record: &RunRecord) -> Deadline {
-        match &record.deadlines {
-            Some(measured) => measured.convergence.clone(),
-            None => Deadline::written(
-                record
-                    .convergence_limit(self.run.scenario)
-                    .unwrap_or(CONVERGE_TIMEOUT),
-                "the scenario",
-            ),
-        }
     }
 
     pub(super) fn all_keys(&self, workload: &Workload) -> Vec<Arc<str>> {

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use loadgen::{Client, Outcome};
+use loadgen::Client;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use record::Role;
@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connections::node_client;
-use super::{Failure, Run, RunEvent, attempt_timeout, probe_value, wait_until_ready};
+use super::{Failure, ProbeWrite, Run, RunEvent, attempt_timeout, wait_until_ready};
 use crate::fault::Process;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Reads, Scenario};
@@ -232,10 +232,10 @@ impl Writer {
         while began.elapsed() < self.limit {
             for node in (0..self.clients.len()).filter(|node| Some(*node) != except) {
                 let (client, key) = (self.clients[node].clone(), self.key.clone());
-                let until = Instant::now() + self.attempt_timeout;
+                let limit = self.attempt_timeout;
                 self.attempts.spawn(async move {
-                    let result = client.put(&key, &probe_value(), until.into()).await;
-                    matches!(result.outcome, Outcome::Ok(_)).then_some(node)
+                    let written = ProbeWrite::new(&client, &key, limit).attempt().await;
+                    written.is_ok().then_some(node)
                 });
             }
             let mut next = pin!(sleep((began.elapsed() / 10).max(ATTEMPT_INTERVAL_MIN)));

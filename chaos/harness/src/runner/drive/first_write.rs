@@ -3,11 +3,11 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use loadgen::{Client, Outcome};
+use loadgen::Client;
 use record::OutcomeKind;
 use tokio::time::{Instant, sleep};
 
-use super::{Failure, Run, SETTLE_TIMEOUT, attempt_timeout, capacity, probe_value};
+use super::{Failure, ProbeWrite, Run, SETTLE_TIMEOUT, attempt_timeout, capacity, probe_value};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
 use crate::testbed::{Processes, Service};
@@ -92,12 +92,13 @@ async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Re
     let knows_refusals = run.scenario.cluster.target.assumes(Assumption::CorrectAdapter);
     let (began, value) = (Instant::now(), probe_value());
     let mut standing = (String::new(), began);
-    loop {
-        let until = Instant::now() + attempt_timeout(run.scenario);
-        let failure = match client.put(key, &value, until.into()).await.outcome {
-            Outcome::Ok(_) => return Ok(()),
-            Outcome::Failed(failure) | Outcome::Unknown(failure) => failure,
-        };
+    let write = ProbeWrite {
+        client,
+        key,
+        value: Some(&value),
+        timeout: attempt_timeout(run.scenario),
+    };
+    let written = write.until_acknowledged(SAMPLE_INTERVAL, |failure| {
         let is_refusal = matches!(
             failure.kind,
             OutcomeKind::Rejected | OutcomeKind::Overloaded | OutcomeKind::Unsure | OutcomeKind::Unlabelled
@@ -105,14 +106,14 @@ async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Re
         if !(knows_refusals && is_refusal && failure.detail == standing.0) {
             standing = (failure.detail.clone(), Instant::now());
         }
-        if standing.1.elapsed() >= REFUSAL_TIMEOUT || began.elapsed() >= limit {
-            let advice = if failure.kind == OutcomeKind::TimeoutClient && !knows_refusals {
-                "; if the store is only slow, raise `workload.timeout`"
-            } else {
-                ""
-            };
-            return Err(format!("{failure}{advice}"));
-        }
-        sleep(SAMPLE_INTERVAL).await;
-    }
+        standing.1.elapsed() < REFUSAL_TIMEOUT && began.elapsed() < limit
+    });
+    written.await.map(drop).map_err(|failure| {
+        let advice = if failure.kind == OutcomeKind::TimeoutClient && !knows_refusals {
+            "; if the store is only slow, raise `workload.timeout`"
+        } else {
+            ""
+        };
+        format!("{failure}{advice}")
+    })
 }

@@ -81,12 +81,7 @@ impl Driver<'_> {
             return false;
         };
         self.online.stop_for(&missing);
-        // A fault was cut short, so the recovery from it is not judged.
-        (
-            record.agreement,
-            record.unread_nodes,
-            record.final_write_acknowledged,
-        ) = (None, None, None);
+        record.ended_for_missing_key = true;
         true
     }
 }

@@ -34,7 +34,7 @@ use tokio::time::Instant;
 
 pub(super) use self::failover::check_measurable;
 use self::pacing::PROLONGATION_MAX;
-use self::probe_writes::{attempt_timeout, probe_value, wait_until_ready, write_value};
+use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::services::NodeClients;
 use self::settle::FinalReadInput;
 use self::shard_probes::ShardProbes;
@@ -44,7 +44,7 @@ use super::online::{Grounds, Missing, OnlineChecker};
 use super::quota::QuotaMeter;
 use super::recorder::{ClientRecorder, Recorder};
 use super::roles::RoleTracker;
-use super::{Run, RunEvent, adapter, isolation};
+use super::{Run, RunEvent, adapter};
 use crate::clients::{self, Clients};
 use crate::doctor::PortWatch;
 use crate::fault::{FaultProgress, FaultRunner, Pacer};
@@ -252,21 +252,13 @@ impl Driver<'_> {
             let reason = "with its settings, this cluster reports no digests of its data";
             record
                 .unsupported_checks
-                .push((record::CheckName::SameState, reason));
+                .push((record::CheckName::SameState.to_string(), reason.to_owned()));
         }
         record.answers = self.recorder.take_answers();
         record
             .answers
             .extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.finish()?;
-        if self.run.is_external() && isolation::needs_majority(&self.guarantees, self.service.nodes.len()) {
-            isolation::check(
-                &mut record.windows,
-                &record.plan,
-                &self.service.names(),
-                &record.events,
-            );
-        }
         Ok(record)
     }
 

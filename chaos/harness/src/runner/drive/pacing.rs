@@ -5,12 +5,12 @@ use std::time::Duration;
 use record::Nanos;
 use stores::store::Allows;
 
-use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT};
+use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
 use crate::fault::{Deadline, DeadlineEstimator, Pacer, PlannedFault};
 use crate::store::Assumption;
 use crate::syntax::Within;
-use crate::verdict::Deadlines;
+use crate::verdict::{CONVERGE_TIMEOUT, Deadlines};
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use loadgen::{Client, Outcome};
+use stores::outcome::Failure;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::SETTLE_TIMEOUT;
@@ -51,6 +52,7 @@ pub(super) fn probe_value() -> String {
     format!("probe-{}", PROBES.fetch_add(1, Ordering::Relaxed))
 }
 
+/// Like [`write_once`], with this value.
 pub(super) async fn write_value(
     scenario: &Scenario,
     client: &Client,
@@ -58,16 +60,61 @@ pub(super) async fn write_value(
     value: &str,
     limit: Duration,
 ) -> Option<u64> {
-    let deadline = Instant::now() + limit;
-    let attempt = async {
-        loop {
-            let until = Instant::now() + attempt_timeout(scenario);
-            let result = client.put(key, value, until.into()).await;
-            if let Outcome::Ok(answer) = result.outcome {
-                return answer.index();
-            }
-            sleep(SAMPLE_INTERVAL).await;
-        }
+    let write = ProbeWrite {
+        client,
+        key,
+        value: Some(value),
+        timeout: attempt_timeout(scenario),
     };
-    timeout(deadline - Instant::now(), attempt).await.ok()
+    timeout(limit, write.until_acknowledged(SAMPLE_INTERVAL, |_| true))
+        .await
+        .ok()?
+        .ok()
+}
+
+/// A write that shows whether a store serves.
+pub(super) struct ProbeWrite<'a> {
+    pub(super) client: &'a Client,
+    pub(super) key: &'a str,
+    /// Without a value, each attempt has a new [`probe_value`].
+    pub(super) value: Option<&'a str>,
+    /// The time for one attempt.
+    pub(super) timeout: Duration,
+}
+
+impl<'a> ProbeWrite<'a> {
+    pub(super) fn new(client: &'a Client, key: &'a str, timeout: Duration) -> ProbeWrite<'a> {
+        ProbeWrite {
+            client,
+            key,
+            value: None,
+            timeout,
+        }
+    }
+
+    /// Makes one attempt, and returns the index of the write.
+    pub(super) async fn attempt(&self) -> Result<u64, Failure> {
+        let (value, until) = (
+            self.value.map_or_else(probe_value, str::to_owned),
+            Instant::now() + self.timeout,
+        );
+        match self.client.put(self.key, &value, until.into()).await.outcome {
+            Outcome::Ok(answer) => Ok(answer.index()),
+            Outcome::Failed(failure) | Outcome::Unknown(failure) => Err(failure),
+        }
+    }
+
+    /// Repeats the write after each failure for which `goes_on` holds.
+    pub(super) async fn until_acknowledged(
+        &self,
+        pause: Duration,
+        mut goes_on: impl FnMut(&Failure) -> bool,
+    ) -> Result<u64, Failure> {
+        loop {
+            match self.attempt().await {
+                Err(failure) if goes_on(&failure) => sleep(pause).await,
+                ended => return ended,
+            }
+        }
+    }
 }

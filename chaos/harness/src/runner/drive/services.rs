@@ -10,7 +10,7 @@ use stores::target::{RangeOptions, Target};
 use tonic::Status;
 
 use super::connections::node_client;
-use super::{Driver, Failure, attempt_timeout, probe_value};
+use super::{Driver, Failure, ProbeWrite, attempt_timeout};
 use crate::clients::{Node, single_call};
 use crate::probes::{ProbeClients, Prober, Reply};
 use crate::runner::recorder::ClientRecorder;
@@ -47,8 +47,8 @@ pub(super) async fn at_each_node(
     if store.file().is_some_and(|file| file.client.builtin.is_none()) && scenario.services() != Services::None
     {
         for (_, client) in clients {
-            let until = Instant::now() + attempt_timeout(scenario);
-            writes = writes && client.put(key, &probe_value(), until).await.is_ok();
+            let write = ProbeWrite::new(client, key, attempt_timeout(scenario));
+            writes = writes && write.attempt().await.is_ok();
         }
     }
     AtEachNode {
@@ -87,7 +87,8 @@ impl Driver<'_> {
         testbed: &mut Processes,
         record: &RunRecord,
     ) {
-        let serves = record.final_write_acknowledged == Some(true) && record.unread_nodes.is_none();
+        let serves =
+            record.final_write_acknowledged == Some(true) && record.were_nodes_read(self.run.scenario);
         if serves && self.online.halt().is_none() {
             let scenario = self.run.scenario;
             let deadline = record

@@ -5,23 +5,19 @@ use std::time::Duration;
 
 use engine::ReadBack;
 use loadgen::{Client, FinalReads, Workload};
-use reports::record::{CheckStatus, Nanos, NodeSample};
-use stores::store::Allows;
+use reports::record::{Nanos, NodeSample};
 use tokio::time::{Instant, sleep};
 
 use super::{Driver, Failure, SETTLE_TIMEOUT, write_value};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
-use crate::syntax::Within;
 use crate::testbed::{DamageLog, Processes};
-use crate::verdict::{RunRecord, convergence_check, replicas};
+use crate::verdict::agreement::Comparison;
+use crate::verdict::{CONVERGE_TIMEOUT, RunRecord, have_converged, replicas};
 
 /// The final reads end after this time without an answer. Keys that are not read by then stay unread.
 pub(super) const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long to wait for convergence if no check sets a limit.
-pub(super) const CONVERGE_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// The value of the write after the load. A node that has it has all writes of the load.
 pub(super) const LAST_VALUE: &str = "last";
 /// ZooKeeper computes a digest at every 128th write, and it counts from the next one on.
@@ -107,26 +103,26 @@ impl Driver<'_> {
         if has_exact_samples {
             let since = Instant::now().into();
             if self.wait_for_convergence(from, clients, damage, record).await == Digests::Missing {
-                let deadline = self.convergence_deadline(record);
+                let limit = record.convergence_deadline(self.run.scenario).limit;
                 let readers = self.readers(damage)?;
-                record.agreement = Some(readers.compare(&self.all_keys(workload), &deadline).await);
+                let reads = readers.compare(&self.all_keys(workload), limit).await;
+                record.comparison = Some(Comparison::Reads(reads));
             }
             if record.final_write_acknowledged == Some(true) {
-                record.unread_nodes = self.wait_for_nodes(since, damage, record).await?;
+                record.node_reads = self.wait_for_nodes(since, damage, record).await?;
             }
         }
-        if plan.at_nodes && self.must_agree() && record.final_write_acknowledged == Some(true) {
+        if plan.at_nodes
+            && record.must_agree(self.run.scenario)
+            && record.final_write_acknowledged == Some(true)
+        {
             let (reads, unread) = keys
                 .at_nodes(self.node_readers()?, self.keys.probe(), LAST_VALUE)
                 .await;
             self.record_reads(reads, record)?;
-            self.report_unread(&unread, damage, record);
+            record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, why.into())).collect();
         }
         Ok(())
-    }
-
-    pub(super) fn must_agree(&self) -> bool {
-        self.run.scenario.checks.converges != Within::Off && !self.guarantees.allows(Allows::Divergence)
     }
 
     fn record_reads(&self, reads: FinalReads, record: &mut RunRecord) -> Result<(), Failure> {
@@ -175,15 +171,13 @@ impl Driver<'_> {
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
         let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let names = damage.sound(&names);
-        let converges = convergence_check(self.run.is_external());
         let mut writes_left = WRITES_PER_DIGEST;
         // Others may write to an external cluster, and the reference store always has a digest.
         let may_read = !self.run.is_external() && self.run.scenario.cluster.target.file().is_some();
         let began = self.clock.now();
         loop {
             let samples = self.monitor.samples();
-            let check = converges(&samples, &names, from, within.as_nanos() as Nanos);
-            if check.status == CheckStatus::Pass {
+            if have_converged(&samples, &names, from, within, self.run.is_external()) {
                 return Digests::Reported;
             }
             let is_over = std::time::Instant::now() > deadline;

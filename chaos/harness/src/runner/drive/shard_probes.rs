@@ -9,7 +9,7 @@ use loadgen::{Client, ClientOptions, Route, RunClock};
 use record::Nanos;
 use tokio::time::{Instant, sleep};
 
-use super::{Failure, Keys, attempt_timeout, client_options, connect_with, probe_value};
+use super::{Failure, Keys, ProbeWrite, attempt_timeout, client_options, connect_with};
 use crate::analysis::Period;
 use crate::monitor::ClusterEvents;
 use crate::scenario::{Reads, Scenario};
@@ -56,12 +56,11 @@ impl ShardProbes {
         let (deadline, mut slowest) = (Instant::now() + limit, (Duration::ZERO, Instant::now()));
         for key in &self.keys {
             let began = Instant::now();
-            while let Err(error) = self.write(key).await {
-                if Instant::now() >= deadline {
-                    return Err(format!("the shard of the key `{key}` takes no write: {error}"));
-                }
-                sleep(SPACING).await;
-            }
+            let write = ProbeWrite::new(&self.client, key, self.timeout);
+            let written = write
+                .until_acknowledged(SPACING, |_| Instant::now() < deadline)
+                .await;
+            written.map_err(|error| format!("the shard of the key `{key}` takes no write: {error}"))?;
             // Of several writes that had to be repeated, the last counts.
             slowest = slowest.max((began.elapsed().min(self.timeout / 2), Instant::now()));
         }
@@ -83,11 +82,12 @@ impl ShardProbes {
         let written = &Mutex::new(vec![None; self.keys.len()]);
         let write_for_ever = |number: usize| async move {
             let key = &self.keys[number];
+            let write = ProbeWrite::new(&self.client, key, self.timeout);
             sleep(spacing * number as u32).await;
             loop {
                 let (from, mut began) = (clock.now(), clock.now());
-                while let Err(error) = self.write(key).await {
-                    self.record(key, from, clock.now(), error);
+                while let Err(error) = write.attempt().await {
+                    self.record(key, from, clock.now(), error.to_string());
                     sleep(retry_pause).await;
                     began = clock.now();
                 }
@@ -116,19 +116,5 @@ impl ShardProbes {
             period: Period { from, until },
             error,
         });
-    }
-
-    async fn write(&self, key: &str) -> Result<(), String> {
-        match self
-            .client
-            .put(key, &probe_value(), (Instant::now() + self.timeout).into())
-            .await
-            .outcome
-        {
-            loadgen::Outcome::Ok(_) => Ok(()),
-            loadgen::Outcome::Failed(failure) | loadgen::Outcome::Unknown(failure) => {
-                Err(failure.to_string())
-            }
-        }
     }
 }

@@ -222,7 +222,7 @@ fn returned(read: &Event, what: &str) -> String {
 #[cfg(test)]
 mod tests {
     use rand::{Rng, SeedableRng};
-    use record::{CheckName, CheckStatus};
+    use record::CheckName;
 
     use super::*;
 
@@ -353,9 +353,8 @@ mod tests {
                 stopped += 1;
                 let checks = checker::check_history(&events[..=last], &checker::Options::default());
                 let check = checks.iter().find(|check| check.name == CheckName::Linearizable);
-                assert_eq!(
-                    check.map(|check| check.status),
-                    Some(CheckStatus::Violation),
+                assert!(
+                    check.is_some_and(crate::analysis::history::is_violation),
                     "{events:?}"
                 );
             }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use loadgen::RunClock;
-use record::{CheckName, NodeInfo};
+use record::NodeInfo;
 use tokio::sync::watch;
 
 use super::{HostMonitor, Processes, wait_for_interrupt};
@@ -67,7 +67,7 @@ impl Processes {
                 .cluster
                 .unsupported_checks()
                 .iter()
-                .filter_map(|(check, reason)| Some((CheckName::parse(check)?, *reason)))
+                .map(|&(check, reason)| (check.to_owned(), reason.to_owned()))
                 .collect(),
         }
     }

@@ -35,7 +35,7 @@ pub(super) async fn cut(
         }
     }
     if result.is_ok() {
-        injection.evidence.extend(cut.without_data_loss());
+        cut.conclude(injection);
     }
     result
 }

@@ -6,17 +6,20 @@ use futures_util::future::join_all;
 use record::effects::KILLED_AFTER_SIGTERM;
 use reports::record::Evidence;
 
-use super::proofs::Observed;
+use super::proofs::{Effect, Observed};
 use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::Monitor;
 use crate::node::Node;
-use crate::testbed::{Result, evidence_of, neutral_evidence};
+use crate::testbed::{Deviation, Result, evidence_of, neutral_evidence};
 
 /// An operation on one node, which needs no cluster.
-type Task = Pin<Box<dyn Future<Output = Result<Evidence>> + Send>>;
+type Task<T = Evidence> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
 /// Runs the tasks together. In an external cluster, it runs one after the other, and none after an error.
-fn together(cluster: &Cluster, tasks: Vec<Task>) -> impl Future<Output = Observed> + Send + use<> {
+fn together<T: Send>(
+    cluster: &Cluster,
+    tasks: Vec<Task<T>>,
+) -> impl Future<Output = Observed<T>> + Send + use<T> {
     let is_external = cluster.is_external();
     async move {
         let mut results = Vec::new();
@@ -87,22 +90,21 @@ pub(super) fn stop(
     monitor: &Monitor,
     nodes: &[usize],
     may_kill: bool,
-) -> impl Future<Output = Observed> + Send + use<> {
-    let tasks = nodes.iter().map(|&node| -> Task {
+) -> impl Future<Output = Observed<Effect>> + Send + use<> {
+    let tasks = nodes.iter().map(|&node| -> Task<Effect> {
         let (mut process, monitor) = (cluster.nodes()[node].shared(), monitor.clone());
         Box::pin(async move {
-            let (stopped, how) = match process.stop().await.map_err(ClusterError::from) {
+            let (stopped, how, deviation) = match process.stop().await.map_err(ClusterError::from) {
                 Err(error) if may_kill && !error.is_crash() && process.pid().is_some() => (
                     process.kill().await.map_err(ClusterError::from),
                     format!("{KILLED_AFTER_SIGTERM}: {error}"),
+                    Some(Deviation::KilledAfterSigterm),
                 ),
-                stopped => (stopped, "stopped gracefully (SIGTERM)".to_owned()),
+                stopped => (stopped, "stopped gracefully (SIGTERM)".to_owned(), None),
             };
             monitor.set_down(node, true);
-            Ok(evidence_of(
-                true,
-                format!("process {} of {} {how}", stopped?, process.name()),
-            ))
+            let evidence = evidence_of(true, format!("process {} of {} {how}", stopped?, process.name()));
+            Ok(Effect { evidence, deviation })
         })
     });
     together(cluster, tasks.collect())
@@ -208,7 +210,7 @@ pub(super) async fn restart(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::START_LIMIT;
+    use crate::node::LateStart;
 
     #[test]
     fn no_late_start_hides_the_crash_of_another_node() {
@@ -219,11 +221,9 @@ mod tests {
                 waited: std::time::Duration::ZERO,
                 log: "log".into(),
             },
-            ClusterError::OnHost {
-                host: "db2".to_owned(),
-                what: format!("was not ready {START_LIMIT}"),
-                is_crash: true,
-            },
+            LateStart::default()
+                .of("n2".to_owned(), "store".to_owned())
+                .into(),
             ClusterError::OutOfMemory {
                 node: "n3".to_owned(),
             },

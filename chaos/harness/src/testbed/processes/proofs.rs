@@ -8,14 +8,35 @@ use loadgen::RunClock;
 use reports::record::Evidence;
 use tokio::task::JoinSet;
 
-use crate::testbed::{Injection, Proof, Result};
+use crate::testbed::{Deviation, Injection, Proof, Result};
 
-/// The evidence of an operation, and its first error.
-pub(super) type Observed = (Vec<Evidence>, Result);
+/// What an operation has shown, and its first error.
+pub(super) type Observed<T = Evidence> = (Vec<T>, Result);
 
-/// Adds the evidence to the injection, and returns the error.
-pub(super) fn record((evidence, result): Observed, injection: &mut Injection<'_>) -> Result {
-    injection.evidence.extend(evidence);
+/// What an operation did to one node.
+pub(super) struct Effect {
+    pub(super) evidence: Evidence,
+    pub(super) deviation: Option<Deviation>,
+}
+
+impl From<Evidence> for Effect {
+    fn from(evidence: Evidence) -> Effect {
+        Effect {
+            evidence,
+            deviation: None,
+        }
+    }
+}
+
+/// Adds the effects to the injection, and returns the error.
+pub(super) fn record<T: Into<Effect>>(
+    (effects, result): Observed<T>,
+    injection: &mut Injection<'_>,
+) -> Result {
+    for Effect { evidence, deviation } in effects.into_iter().map(T::into) {
+        injection.evidence.push(evidence);
+        injection.deviations.extend(deviation);
+    }
     result
 }
 
@@ -38,11 +59,11 @@ pub(super) struct Proofs {
 
 impl Proofs {
     /// Waits for the rest of an operation, or lets it run in the background.
-    pub(super) async fn conclude(
+    pub(super) async fn conclude<T: Into<Effect> + Send + 'static>(
         &mut self,
         clock: RunClock,
         injection: &mut Injection<'_>,
-        rest: impl Future<Output = Observed> + Send + 'static,
+        rest: impl Future<Output = Observed<T>> + Send + 'static,
     ) -> Result {
         if !self.are_deferred {
             return record(rest.await, injection);
@@ -54,26 +75,28 @@ impl Proofs {
     }
 
     /// Lets the rest of an operation run in the background.
-    pub(super) fn defer(
+    pub(super) fn defer<T: Into<Effect> + Send + 'static>(
         &mut self,
         clock: RunClock,
         number: usize,
-        rest: impl Future<Output = Observed> + Send + 'static,
+        rest: impl Future<Output = Observed<T>> + Send + 'static,
     ) {
         self.pending.insert(number, Vec::new());
         // Poll once now, so that the operation's first step, such as a signal, does not wait for other tasks.
         let mut rest = Box::pin(rest);
         let early = rest.as_mut().now_or_never();
         self.tasks.spawn(async move {
-            let (evidence, result) = match early {
+            let (effects, result) = match early {
                 Some(observed) => observed,
                 None => rest.await,
             };
             let at = clock.now();
+            let effects: Vec<Effect> = effects.into_iter().map(T::into).collect();
             Proof {
                 number,
                 at,
-                evidence,
+                deviations: effects.iter().filter_map(|effect| effect.deviation).collect(),
+                evidence: effects.into_iter().map(|effect| effect.evidence).collect(),
                 result,
             }
         });

@@ -31,6 +31,8 @@ struct Story {
     faults: Vec<FaultWindow>,
     /// The faults, as a scenario lists them.
     actions: Vec<Fault>,
+    /// How each of the faults has deviated from its kind.
+    deviations: Vec<crate::testbed::Deviation>,
     /// The role and the index of a node at a time, instead of `failover`.
     states: Option<States>,
     /// From when on n2 leads, and from when on n1 follows.
@@ -117,7 +119,7 @@ impl Story {
         self.actions
             .iter()
             .zip(&self.faults)
-            .map(|(action, window)| action.effect(window, 100_000))
+            .map(|(action, window)| action.effect(window, &self.deviations, 100_000))
             .collect()
     }
 

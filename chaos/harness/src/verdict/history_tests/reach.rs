@@ -144,8 +144,9 @@ fn a_kill_excuses_the_same_within_any_fault() {
         );
     }
     let mut forced = loss(20_000).fault(40_000, "stop", &["n1"]);
-    let evidence = record::evidence_of(true, format!("n1 {}", record::effects::KILLED_AFTER_SIGTERM));
-    forced.faults[0].evidence.push(evidence);
+    forced
+        .deviations
+        .push(crate::testbed::Deviation::KilledAfterSigterm);
     assert_eq!(forced.finding("target: redis"), ALLOWED_LOSS);
 }
 

@@ -64,7 +64,9 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
             Attempts::beside(&[&facts.services.sessions], sessions),
         ),
     ];
-    let patience = facts.limit + TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
+    let lost = TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
+    let patience = facts.limit + lost;
+    let due = facts.during_load_from(facts.start.saturating_sub(lost), Needs::AllNodes);
     // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
     let auxiliary = auxiliary
         .into_iter()
@@ -75,7 +77,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
             from: 0,
             until: Nanos::MAX,
         };
-        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience, &[always])?;
+        let outage = attempts.first_outage(&due, patience, &[always])?;
         // An outage of the whole store is a finding of its reads and writes.
         let (from, until) = (outage.from, outage.until - facts.limit);
         let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });

@@ -32,7 +32,7 @@ pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String
 }
 
 /// Like `during`, for the writes that ended after the last acknowledged one.
-pub(in crate::verdict) fn of_last_writes(events: &[Event]) -> String {
+pub(super) fn of_last_writes(events: &[Event]) -> String {
     let is_acknowledged = |event: &&Event| event.kind == EventKind::Ok && event.f != Function::Read;
     let from = events.iter().rfind(is_acknowledged).map_or(0, |event| event.time);
     during(

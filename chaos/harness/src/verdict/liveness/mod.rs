@@ -5,8 +5,9 @@
 
 mod blind_clients;
 mod clients;
-pub(super) mod last_error;
+mod last_error;
 mod nodes;
+mod patience;
 mod requests;
 pub(super) mod services;
 pub(super) mod shards;
@@ -43,6 +44,8 @@ struct Facts<'a> {
     limit: Nanos,
     /// The deadline for what may need a copy of all data.
     copy_limit: Nanos,
+    /// Nothing is due before this time.
+    start: Nanos,
     /// The end of the load.
     end: Nanos,
     /// The stalls of the machine that may excuse the store.
@@ -56,7 +59,9 @@ pub(super) fn checks(
     record: &RunRecord,
     measured: &Measured,
 ) -> Vec<Check> {
-    checks_until(scenario, nodes, record, measured, record.load.ended)
+    let mut checks = checks_until(scenario, nodes, record, measured, record.load.ended);
+    patience::doubt_passes(scenario, nodes, record, measured, &mut checks);
+    checks
 }
 
 /// Like `checks`, for the load up to `end`.
@@ -70,20 +75,24 @@ pub(super) fn checks_until(
     let Some(facts) = Facts::new(scenario, nodes, record, measured) else {
         return Vec::new();
     };
-    let facts = Facts { end, ..facts };
-    let checks = [
-        Some(shards::extend(&facts, writes::check(&facts))),
-        clients::serves_clients(&facts),
-        clients::nodes_serve(&facts),
-        requests::check(&facts),
-        nodes::catches_up(&facts),
-        Some(nodes::elections_end(&facts)),
-    ];
+    let checks = every_check(&Facts { end, ..facts });
     // Without a fault, there was nothing to recover from.
     let says_something = |check: &Check| {
         !record.windows.is_empty() || !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped)
     };
-    checks.into_iter().flatten().filter(says_something).collect()
+    checks.into_iter().filter(says_something).collect()
+}
+
+fn every_check(facts: &Facts<'_>) -> Vec<Check> {
+    let checks = [
+        Some(shards::extend(facts, writes::check(facts))),
+        clients::serves_clients(facts),
+        clients::nodes_serve(facts),
+        requests::check(facts),
+        nodes::catches_up(facts),
+        Some(nodes::elections_end(facts)),
+    ];
+    checks.into_iter().flatten().collect()
 }
 
 impl<'a> Facts<'a> {
@@ -113,25 +122,32 @@ impl<'a> Facts<'a> {
             calm: measured.availability.stretches(Needs::AllNodes),
             limit: limit.as_nanos() as Nanos,
             copy_limit: copy_limit.as_nanos() as Nanos,
+            start: 0,
             end: record.load.ended,
-            stalls: record
-                .deadlines
-                .as_ref()
-                .map_or(&record.stalls[..], |deadlines| deadlines.excusing(&record.stalls)),
+            stalls: record.excusing_stalls(limit),
         })
     }
 
     fn load(&self) -> Period {
         Period {
-            from: self.record.load.started,
+            from: self.record.load.started.max(self.start),
             until: self.end,
         }
     }
 
     /// The parts of the load in which a service with these needs was due.
     fn during_load(&self, needs: Needs<'_>) -> Vec<Period> {
+        self.during_load_from(self.start, needs)
+    }
+
+    /// Like `during_load`, from another start.
+    fn during_load_from(&self, start: Nanos, needs: Needs<'_>) -> Vec<Period> {
+        let load = Period {
+            from: self.record.load.started.max(start),
+            until: self.end,
+        };
         let stretches = self.availability.stretches(needs).into_iter();
-        let stretches = stretches.map(|stretch| stretch.within(self.load()));
+        let stretches = stretches.map(|stretch| stretch.within(load));
         let Needs::Node(node) = needs else {
             return stretches.collect();
         };
@@ -192,12 +208,11 @@ impl<'a> Facts<'a> {
                 CheckName::ServesClients => last_error::during(&self.record.events, period, true),
                 _ => String::new(),
             };
-            let deadlines = self
+            let deadline = self
                 .record
-                .deadlines
-                .as_ref()
+                .recovery_deadline(self.scenario)
                 .filter(|_| name == CheckName::RecoversWithin);
-            let origin = deadlines.map(|deadlines| format!("; the deadline is {}", deadlines.recovery.why));
+            let origin = deadline.map(|deadline| format!("; the deadline is {}", deadline.why));
             return name.check(CheckStatus::Liveness, what + &error + &origin.unwrap_or_default());
         }
         let detail = format!(

@@ -167,7 +167,7 @@ pub(super) fn elections_end(facts: &Facts<'_>) -> Check {
     let name = CheckName::ElectionsEnd;
     let mut unsupported = facts.record.unsupported_checks.iter();
     if let Some((_, why)) = unsupported.find(|(check, _)| *check == CheckName::OneLeaderPerTerm) {
-        return name.check(CheckStatus::Skipped, (*why).to_owned());
+        return name.check(CheckStatus::Skipped, why.clone());
     }
     let (leaders, limit) = (Leaders::from_samples(&facts.record.samples), facts.limit);
     let tenure = limit / TENURES_PER_DEADLINE;

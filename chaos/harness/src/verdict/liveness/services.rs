@@ -1,5 +1,7 @@
 //! The part of `serves_again` that rests on probes: each node gives each service when the suite asks for it.
 
+use std::time::Duration;
+
 use record::{Check, CheckName, CheckStatus};
 
 use super::Facts;
@@ -8,6 +10,7 @@ use crate::fault::Needs;
 use crate::probes::{Miss, NodeService};
 use crate::scenario::Scenario;
 use crate::store::Assumption;
+use crate::verdict::wait::not_awaited;
 use crate::verdict::{Measured, RunRecord};
 
 /// Extends what the final reads and the last write have shown, if the run got that far.
@@ -19,9 +22,9 @@ pub(in crate::verdict) fn extend(
     final_reads: Option<Check>,
 ) -> Option<Check> {
     let probes = &record.probes;
-    let missed = probes.miss.as_ref().and_then(|miss| {
+    let missed = miss(scenario, record).and_then(|miss| {
         let facts = Facts::new(scenario, nodes, record, measured)?;
-        Some(judge(&facts, miss))
+        Some(judge(&facts, &miss))
     });
     let has_failed = final_reads
         .as_ref()
@@ -47,6 +50,75 @@ pub(in crate::verdict) fn extend(
     Some(check)
 }
 
+/// The probe that has missed its deadline, or that the run has given up.
+fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
+    let probes = &record.probes;
+    let limit_of = |scenario: &Scenario| {
+        record
+            .recovery_limit(scenario)
+            .max(record.convergence_limit(scenario))
+    };
+    if record
+        .with_own_deadlines(scenario)
+        .is_none_or(|ran| limit_of(&ran) == limit_of(scenario))
+    {
+        return probes.miss.clone();
+    }
+    let limit = engine::clock::nanos(limit_of(scenario)?);
+    let late = probes
+        .slowest
+        .as_ref()
+        .filter(|slowest| slowest.period.length() > limit);
+    Some(Miss {
+        limit,
+        ..probes.miss.as_ref().or(late)?.clone()
+    })
+}
+
+/// What the write after the load has shown, if there was one.
+pub(in crate::verdict) fn final_write(
+    scenario: &Scenario,
+    record: &RunRecord,
+    measured: &Measured,
+) -> Option<Check> {
+    let name = CheckName::ServesAgain;
+    if record.final_write()? {
+        return Some(name.check(
+            CheckStatus::Pass,
+            "a write after the run was acknowledged".to_owned(),
+        ));
+    }
+    let what = "the write after the run was not acknowledged, although all faults were over".to_owned()
+        + &super::last_error::of_last_writes(&record.events);
+    let healed = record.windows.iter().filter_map(|window| window.healed).max();
+    let since = healed
+        .max(measured.writes.acked.iter().map(|write| write.acked).max())
+        .unwrap_or(0);
+    let waited = Duration::from_nanos(
+        record
+            .events
+            .last()
+            .map_or(0, |last| last.time.saturating_sub(since)),
+    );
+    let is_longer = |limit| {
+        record
+            .with_own_deadlines(scenario)
+            .is_some_and(|ran| Some(limit) > record.recovery_limit(&ran))
+    };
+    Some(
+        match record
+            .recovery_limit(scenario)
+            .filter(|limit| *limit > waited && is_longer(*limit))
+        {
+            Some(limit) => name.check(
+                CheckStatus::Inconclusive,
+                format!("{what}; but {}", not_awaited(limit)),
+            ),
+            None => name.check(CheckStatus::Liveness, what),
+        },
+    )
+}
+
 fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
     let (name, record) = (CheckName::ServesAgain, facts.record);
     let is_damaged = |node: &String| record.errors.damage.covers(node, miss.period.until);
@@ -61,6 +133,7 @@ fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
     let due = due.find(|due| due.length() > miss.limit);
     let doubt = match (due, damaged) {
         (_, Some(node)) => format!("the files of {node} were damaged or restored, which may explain that"),
+        (None, _) if miss.period.length() <= miss.limit => not_awaited(Duration::from_nanos(miss.limit)),
         (None, _) => "a fault was still in force".to_owned(),
         _ if is_unproven_command(facts, miss) => "its command in the store file may be wrong".to_owned(),
         (Some(due), None) => {

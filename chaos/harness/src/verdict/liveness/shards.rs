@@ -1,13 +1,14 @@
 //! The part of `recovers_within` for a store with shards: each of them has to take writes, and not just any.
 
 use record::{Check, CheckName, CheckStatus};
+use serde::{Deserialize, Serialize};
 
 use super::Facts;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 
 /// A period in which every attempt to write a probe key has failed.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ShardWait {
     pub(crate) key: String,
     pub(crate) period: Period,

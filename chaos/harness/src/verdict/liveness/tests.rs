@@ -561,8 +561,7 @@ fn only_a_store_that_needs_an_operator_may_stay_down_after_it_has_lost_its_major
         let mut record = busy(&[kill(targets, 9 * SECOND, 10 * SECOND)], |_, _, second| {
             fails_if(second >= down_from)
         });
-        let measured = measure(&scenario, &nodes(), &mut record);
-        let judged = crate::verdict::verdict(&scenario, &nodes(), &record, &measured);
+        let judged = crate::verdict::tests::verdict(&scenario, &nodes(), &mut record);
         let mut checks = judged.verdict.checks;
         checks.retain(|check| check.name == CheckName::RecoversWithin);
         assert_eq!(

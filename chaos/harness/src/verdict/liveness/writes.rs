@@ -13,7 +13,11 @@ use crate::verdict::validity::PHASE_WRITES_MIN;
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
 pub(super) fn check(facts: &Facts<'_>) -> Check {
     let (windows, limit) = (&facts.record.windows, facts.limit);
-    let stretches = facts.availability.stretches(Needs::Majority);
+    let mut stretches = facts.availability.stretches(Needs::Majority);
+    stretches.retain(|stretch| stretch.until >= facts.start);
+    for stretch in &mut stretches {
+        stretch.from = stretch.from.max(facts.start);
+    }
     let mut slowest: Option<(Period, &FaultWindow)> = None;
     let mut unmeasured = Vec::new();
     for window in windows {

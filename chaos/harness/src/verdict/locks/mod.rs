@@ -16,13 +16,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use engine::clock::nanos;
 use record::format::plural;
-use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel, Function, Nanos, RunFolder};
+use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel, Function, Nanos};
 
 use self::deadlines::Deadlines;
 use self::excuses::Excuses;
+pub(super) use self::report::failure;
 use super::RunRecord;
 use super::standing::Standing;
-use crate::analysis::history::{CheckContext, Demanded};
+use crate::analysis::history::CheckContext;
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
 use crate::locks::{LockOperation, LockOutcome};
@@ -213,40 +214,6 @@ pub(super) fn judge(
             .unwrap_or_else(|| (name.check(status, detail), None));
         checks.push(check);
         anomalies.extend(anomaly.filter(|_| is_judged(scenario, name.as_str())));
-    }
-    anomalies.sort_by_key(|anomaly| anomaly.allowed);
-}
-
-/// For `chaos check`: adds the anomalies of locks as a run has recorded them, but holds them to the present demands.
-pub(crate) fn add_recorded(
-    scenario: &Scenario,
-    folder: &RunFolder,
-    checks: &mut Vec<Check>,
-    anomalies: &mut Vec<Anomaly>,
-) {
-    let found = folder.read_anomalies().unwrap_or_default();
-    let recorded = folder
-        .read_verdict()
-        .ok()
-        .flatten()
-        .into_iter()
-        .flat_map(|verdict| verdict.checks);
-    for mut check in
-        recorded.filter(|check| CheckName::is_of_locks(&check.name) && is_judged(scenario, &check.name))
-    {
-        check.detail.insert_str(0, "as recorded: ");
-        let anomaly = found.iter().find(|anomaly| anomaly.checks.contains(&check.name));
-        let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name)) else {
-            checks.extend(
-                matches!(check.status, CheckStatus::Liveness | CheckStatus::Inconclusive).then_some(check),
-            );
-            continue;
-        };
-        if let Some(demand) = scenario.demands.source(name).filter(|_| anomaly.allowed) {
-            (anomaly.allowed, anomaly.demand, check.status) = (false, Some(demand), report::failure(name));
-        }
-        anomalies.extend((check.status != CheckStatus::Liveness).then_some(anomaly));
-        checks.push(check);
     }
     anomalies.sort_by_key(|anomaly| anomaly.allowed);
 }

@@ -9,7 +9,7 @@ use crate::analysis::history::CheckContext;
 use crate::verdict::standing::{Standing, named};
 
 /// The status of a check that the store has failed.
-pub(super) fn failure(name: CheckName) -> CheckStatus {
+pub(in crate::verdict) fn failure(name: CheckName) -> CheckStatus {
     match name {
         CheckName::LockExpiry => CheckStatus::Liveness,
         _ => CheckStatus::Violation,

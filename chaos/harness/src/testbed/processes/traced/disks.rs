@@ -16,9 +16,7 @@ use super::super::{CRASH_CHECK_INTERVAL, process};
 use super::{Processes, unseen};
 use crate::cluster::Cluster;
 use crate::node::Cause;
-use crate::testbed::{
-    DiskTrouble, ENDED_AFTER_ERROR, Injection, KEPT_RUNNING, LOST_FAILED_SYNC, Result, Testbed,
-};
+use crate::testbed::{Deviation, DiskTrouble, Injection, Result, Testbed};
 
 /// Healing waits this long for a node that has met an error to exit.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
@@ -134,9 +132,10 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             return Ok(false);
         }
         match process.excuse.take_failure() {
-            Some(failure) if is_explained => {
-                injection.notes(format!("{name} {ENDED_AFTER_ERROR}, which is allowed: {failure}"))
-            }
+            Some(failure) if is_explained => injection.deviates(
+                Deviation::EndedAfterError,
+                format!("{name} ended after a disk error, which is allowed: {failure}"),
+            ),
             Some(failure) => {
                 process.excuse.retract(&failure);
                 self.errors.crashes.push(failure);
@@ -145,12 +144,11 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             None if is_hit && self.on_disk_error() == OnDiskError::NeedsRestart => {
                 self.cluster.node_mut(node).kill_if_running().await?;
                 self.monitor.set_down(node, true);
-                injection.notes(format!(
-                    "{name} was {ENDED_AFTER_ERROR} (SIGKILL), because of `on_disk_error: needs-restart`"
+                injection.deviates(Deviation::EndedAfterError, format!("{name} was ended after a disk error (SIGKILL), because of `on_disk_error: needs-restart`"
                 ));
             }
             None => {
-                injection.notes(format!("{name} {KEPT_RUNNING}"));
+                injection.deviates(Deviation::KeptRunning, format!("{name} kept running"));
                 return Ok(false);
             }
         }
@@ -188,7 +186,13 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             return;
         }
         let (process, bytes) = (&self.cluster.nodes()[node], count(report.bytes_inherited, "byte"));
-        injection.notes(format!("{} lost {bytes} {LOST_FAILED_SYNC}", process.name()));
+        injection.deviates(
+            Deviation::LostFailedSync,
+            format!(
+                "{} lost {bytes} that an earlier process had failed to sync",
+                process.name()
+            ),
+        );
         process.excuse.set(Some(Cause::FailedSync));
         self.errors.damage.begin(process.name(), self.clock.now());
     }

@@ -8,7 +8,7 @@ use tracer::{Action, Model, Operation, Request, Rule, RuleId};
 use super::super::process;
 use super::{Processes, unseen};
 use crate::cluster::Cluster;
-use crate::testbed::{Injection, NOTHING_UNSYNCED, PowerCut, Result, Testbed};
+use crate::testbed::{Injection, PowerCut, Result, Testbed};
 
 /// A power cut waits at most this long for a sync, so that it falls between a write and its sync.
 const SYNC_WAIT_MAX: Duration = Duration::from_millis(200);
@@ -61,10 +61,10 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 .for_each(|limits| injection.notes(limits));
             self.excuse_failed_sync(node, &report, injection);
         }
-        match cut.without_data_loss() {
-            // Its moment is its effect.
-            Some(_) if is_aimed => injection.notes(NOTHING_UNSYNCED),
-            doubt => injection.evidence.extend(doubt),
+        if is_aimed {
+            cut.conclude_aimed(injection);
+        } else {
+            cut.conclude(injection);
         }
         injection.model = Some(model);
         self.errors.models.insert(model.to_string());

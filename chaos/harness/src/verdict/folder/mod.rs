@@ -1,0 +1,188 @@
+//! A record in its run folder. `facts.json` has all that the checks need beside the scenario, the histories and the timeline.
+
+pub(super) mod forms;
+mod read;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use edges::secrets::{mask_known, mask_settings};
+use record::answers::ANSWERS_FILE;
+use record::transaction::TRANSACTIONS_FILE;
+use record::{
+    HISTORY_FILE, MANIFEST_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError, RunFolder, TIMELINE_FILE,
+    Timeline, Verdict,
+};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::read::{FolderError, SavedRun, Terms};
+use super::deadlines::WrittenDeadlines;
+use super::{CheckOptions, Judgement, RunRecord, measure, replicas};
+use crate::locks::LOCKS_FILE;
+use crate::scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
+
+pub(crate) const FACTS_FILE: &str = "facts.json";
+/// The files that a verdict is made from. Not every run has all of them.
+pub(crate) const RECORD_FILES: [&str; 10] = [
+    MANIFEST_FILE,
+    SCENARIO_FILE,
+    STORE_FILE,
+    FACTS_FILE,
+    TIMELINE_FILE,
+    HISTORY_FILE,
+    OBSERVATIONS_FILE,
+    ANSWERS_FILE,
+    LOCKS_FILE,
+    TRANSACTIONS_FILE,
+];
+/// The version of `facts.json`. A new field with a default needs no new one.
+const FORMAT: u32 = 1;
+
+/// Reads a run folder and judges it as its run did. That needs nothing outside the folder, and starts no program.
+pub(crate) fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
+    Ok(SavedRun::read(&RunFolder::open(path)?, Terms::default())?.judge(&CheckOptions::default()))
+}
+
+/// The verdict that this build gives the record in a run folder, or the message why it cannot be read. It is for other packages.
+pub fn verdict_of_folder(path: &Path) -> Result<Verdict, String> {
+    judge_folder(path)
+        .map(|judgement| judgement.verdict)
+        .map_err(|error| record::with_causes(&error))
+}
+
+/// `facts.json`. It has either `unfinished` or `observed`.
+#[derive(Serialize, Deserialize)]
+struct Facts<R> {
+    format: u32,
+    /// How many entries the other files of the record have, so that a truncated one is noticed.
+    entries: BTreeMap<String, usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfinished: Option<Unfinished>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    observed: Option<R>,
+}
+
+impl Facts<&RunRecord> {
+    /// Completes the record.
+    fn write(&self, folder: &RunFolder, manifest: &Manifest) -> Result<(), RecordError> {
+        folder.write_manifest(manifest)?;
+        let text = serde_json::to_string_pretty(self).expect("facts are plain data") + "\n";
+        folder.write_file(FACTS_FILE, text.as_bytes()).map(drop)
+    }
+}
+
+/// Why a run has ended without a whole record.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Unfinished {
+    pub(crate) interrupted: bool,
+    pub(crate) error: String,
+}
+
+impl Unfinished {
+    pub(crate) fn write(&self, folder: &RunFolder, manifest: &Manifest) -> Result<(), RecordError> {
+        let facts = Facts {
+            format: FORMAT,
+            entries: BTreeMap::new(),
+            unfinished: Some(self.clone()),
+            observed: None,
+        };
+        facts.write(folder, manifest)
+    }
+
+    pub(crate) fn judgement(&self) -> Judgement {
+        let verdict = Verdict {
+            outcome: if self.interrupted {
+                Outcome::Interrupted
+            } else {
+                Outcome::Error
+            },
+            reason: self.error.clone(),
+            checks: Vec::new(),
+        };
+        Judgement {
+            verdict,
+            anomalies: Vec::new(),
+        }
+    }
+}
+
+/// Writes all of a record but its events and observations, which the engine has written. Returns the timeline without its samples: they
+/// are too large to copy.
+pub(crate) fn write_record(
+    scenario: &Scenario,
+    folder: &RunFolder,
+    manifest: &mut Manifest,
+    record: &mut RunRecord,
+) -> Result<Timeline, RecordError> {
+    assert_eq!(
+        record.windows.len(),
+        record.plan.len(),
+        "each window has its planned fault"
+    );
+    record.written = Some(WrittenDeadlines::of(scenario));
+    mask_errors(record);
+    if !record.settings_in_force.is_empty() {
+        let shown = mask_settings(record.settings_in_force.clone());
+        manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
+    }
+    manifest.partial = record.interrupted;
+    manifest.duration = record.load.ended.saturating_sub(record.load.started);
+    if let Some(load) = record.load_statistics() {
+        folder.write_load(load)?;
+    }
+    folder.write_answers(&record.answers)?;
+    if let Some((locks, _)) = scenario.locks() {
+        crate::locks::write_history(folder, locks.ttl(&scenario.cluster.target), &record.locks)?;
+    }
+    if scenario.workload.transactions.is_some() {
+        crate::transactions::write_history(folder, &record.transactions)?;
+    }
+    let nodes = replicas(
+        &record.nodes,
+        &scenario.guarantees(&record.settings_in_force),
+        &record.samples,
+    );
+    let phases = measure(scenario, &nodes, record).phases;
+    let mut timeline = Timeline {
+        phases,
+        faults: record.windows.clone(),
+        samples: std::mem::take(&mut record.samples),
+        final_reads_from: record.final_reads_from,
+        halt: record.halt.clone(),
+    };
+    folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
+    record.samples = std::mem::take(&mut timeline.samples);
+    let facts = Facts {
+        format: FORMAT,
+        entries: entries(record)
+            .map(|(file, count)| (file.to_owned(), count))
+            .into(),
+        unfinished: None,
+        observed: Some(&*record),
+    };
+    facts.write(folder, manifest)?;
+    Ok(timeline)
+}
+
+/// Masks the known secrets in what stores and client programs have answered. The whole file cannot be searched for them: a password may
+/// be a word of its format.
+fn mask_errors(record: &mut RunRecord) {
+    let breaks = record.client_breaks.iter_mut().map(|one| &mut one.what);
+    let shards = record.shard_waits.iter_mut().map(|wait| &mut wait.error);
+    let probes = record.probes.miss.iter_mut().chain(&mut record.probes.slowest);
+    for text in breaks.chain(shards).chain(probes.map(|miss| &mut miss.why)) {
+        *text = mask_known(text);
+    }
+}
+
+fn entries(record: &RunRecord) -> [(&'static str, usize); 6] {
+    let completions = record.transactions.iter().filter(|one| one.completion.is_some());
+    [
+        (HISTORY_FILE, record.events.len()),
+        (OBSERVATIONS_FILE, record.observations.len()),
+        (ANSWERS_FILE, record.answers.len()),
+        (LOCKS_FILE, record.locks.len()),
+        (TRANSACTIONS_FILE, record.transactions.len() + completions.count()),
+        (TIMELINE_FILE, record.windows.len() + record.samples.len()),
+    ]
+}

@@ -1,0 +1,290 @@
+//! Reads the record in a run folder.
+
+use std::io::ErrorKind;
+use std::path::PathBuf;
+
+use checker::history::LoadError;
+use checker::history::read::locate;
+use record::transaction::TRANSACTIONS_FILE;
+use record::{
+    CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, Outcome, RecordError, RunFolder, RunKind,
+    TIMELINE_FILE, Verdict,
+};
+use serde::Deserialize;
+
+use super::{FACTS_FILE, FORMAT, Facts, Unfinished, entries};
+use crate::fault::RandomKind;
+use crate::locks::LOCKS_FILE;
+use crate::scenario::{Demands, NamedChecks, Scenario, ScenarioError};
+use crate::syntax::{Span, Within};
+use crate::transactions::Transaction;
+use crate::verdict::{CheckOptions, Incomplete, Judgement, RunRecord, judge};
+
+/// Why a run folder cannot be judged.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FolderError {
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    #[error(transparent)]
+    History(#[from] LoadError),
+    #[error(transparent)]
+    Scenario(#[from] ScenarioError),
+    #[error("{} has format {found}, and this version reads only format {FORMAT}; use a newer `chaos`", path.display())]
+    Format { path: PathBuf, found: u32 },
+    #[error("{} lacks the facts for another deadline: it is from an earlier release, or incomplete; repeat the run with that deadline", .0.display())]
+    NoFacts(PathBuf),
+    #[error("to judge a run by another `{0}`, give it a duration above zero, such as 5s")]
+    Deadline(CheckName),
+}
+
+/// What a run is to be held to, instead of what its folder says.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Terms {
+    pub(crate) is_strict: bool,
+    pub(crate) evidence: Option<EvidenceLevel>,
+    pub(crate) recovers_within: Option<Span>,
+    pub(crate) converges: Option<Span>,
+}
+
+impl Terms {
+    /// The demands of a run with this manifest, on these terms.
+    pub(crate) fn demands(self, manifest: Option<&Manifest>) -> Demands {
+        let recorded = manifest.map(Demands::recorded).unwrap_or_default();
+        let level = self.evidence.unwrap_or(recorded.evidence());
+        recorded.or_strict(self.is_strict).with_evidence(level)
+    }
+
+    pub(crate) fn has_deadline(self) -> bool {
+        self.recovers_within.or(self.converges).is_some()
+    }
+}
+
+/// A run as its folder has it.
+pub(crate) struct SavedRun {
+    pub(crate) scenario: Scenario,
+    pub(crate) record: RunRecord,
+    unfinished: Option<Unfinished>,
+}
+
+impl SavedRun {
+    pub(crate) fn read(folder: &RunFolder, terms: Terms) -> Result<SavedRun, FolderError> {
+        let facts = read_facts(folder)?;
+        let (mut scenario, named) = Scenario::of_run(folder)?;
+        let manifest = folder.read_manifest()?;
+        let mut demands = terms.demands(manifest.as_ref());
+        // Earlier releases wrote every default into the scenario, so a check that it names is no demand there.
+        if facts.is_some() {
+            demands = demands.naming(&scenario.demands);
+        }
+        scenario = scenario.demanding(demands).with_demanded_checks();
+        let (expected, unfinished, observed) = facts
+            .map(|facts| (facts.entries, facts.unfinished, facts.observed))
+            .unwrap_or_default();
+        let has_facts = observed.is_some();
+        let mut record = observed.unwrap_or_else(|| from_manifest(&scenario, manifest.as_ref()));
+        let mut cut_files = read_other_files(folder, &scenario, &mut record)?;
+        let short = entries(&record)
+            .into_iter()
+            .filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
+        cut_files.extend(short.map(|(file, _)| file));
+        cut_files.extend((has_facts && record.windows.len() != record.plan.len()).then_some(TIMELINE_FILE));
+        cut_files.sort_unstable();
+        cut_files.dedup();
+        if has_facts && cut_files.is_empty() {
+            set_deadlines(&mut scenario, &record, &named, terms)?;
+        } else if terms.has_deadline() {
+            return Err(FolderError::NoFacts(folder.path().to_owned()));
+        } else {
+            record.incomplete = Some(Incomplete {
+                effects: folder.read_effects()?,
+                unfounded: unfounded(&record, &cut_files),
+                cut_files,
+                ..Incomplete::of(folder)?
+            });
+        }
+        Ok(SavedRun {
+            scenario,
+            record,
+            unfinished,
+        })
+    }
+
+    pub(crate) fn judge(&mut self, options: &CheckOptions) -> Judgement {
+        let judgement = judge(&self.scenario, &mut self.record, options);
+        match &self.unfinished {
+            // The error of a run hides no violation in the part of the history that it has written.
+            Some(unfinished) if judgement.verdict.outcome != Outcome::Violation => unfinished.judgement(),
+            _ => judgement,
+        }
+    }
+}
+
+impl Incomplete {
+    /// The results in a folder, if it is that of a run of `chaos`.
+    pub(crate) fn of(folder: &RunFolder) -> Result<Incomplete, RecordError> {
+        if folder
+            .read_manifest()?
+            .is_none_or(|run| run.kind != RunKind::Chaos)
+        {
+            return Ok(Incomplete::default());
+        }
+        let unfinished = || Verdict {
+            outcome: Outcome::Inconclusive,
+            reason:
+                "the run was killed before its verdict, or files are missing, so only its history was checked"
+                    .to_owned(),
+            checks: Vec::new(),
+        };
+        Ok(Incomplete {
+            verdict: Some(folder.read_verdict()?.unwrap_or_else(unfinished)),
+            anomalies: folder.read_anomalies().unwrap_or_default(),
+            ..Incomplete::default()
+        })
+    }
+}
+
+fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderError> {
+    #[derive(Deserialize)]
+    struct Header {
+        format: u32,
+    }
+    let path = folder.file(FACTS_FILE);
+    let text = match edges::input::read_document(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        text => text.map_err(record::io_error("read", &path))?,
+    };
+    let malformed = |source| RecordError::Malformed {
+        path: path.clone(),
+        source,
+    };
+    match serde_json::from_slice::<Header>(&text).map_err(malformed)?.format {
+        FORMAT => Ok(Some(serde_json::from_slice(&text).map_err(malformed)?)),
+        found => Err(FolderError::Format { path, found }),
+    }
+}
+
+/// The few facts of a folder without `facts.json`.
+fn from_manifest(scenario: &Scenario, manifest: Option<&Manifest>) -> RunRecord {
+    let mut record = RunRecord {
+        settings_in_force: scenario.given_settings(&[]),
+        ..RunRecord::default()
+    };
+    if let Some(manifest) = manifest {
+        if let Ok(in_force) = Deserialize::deserialize(&manifest.configuration["cluster"]["in_force"]) {
+            record.settings_in_force = in_force;
+        }
+        record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
+        (record.interrupted, record.load.ended) = (manifest.partial, manifest.duration);
+    }
+    record
+}
+
+/// Adds the histories and the timeline to a record. Returns the histories that are missing or end in the middle of a line.
+fn read_other_files(
+    folder: &RunFolder,
+    scenario: &Scenario,
+    record: &mut RunRecord,
+) -> Result<Vec<&'static str>, FolderError> {
+    let (mut events, is_cut) = read_events(folder)?;
+    // Clients append to the history concurrently.
+    events.sort_by_key(|event| event.time);
+    record.events = events;
+    record.observations = folder
+        .read_observations()?
+        .map(|lines| lines.events)
+        .unwrap_or_default();
+    record.answers = folder.read_answers()?;
+    record.locks = crate::locks::read_history(folder)?;
+    let transactions = folder.read_transactions()?;
+    let cut = [
+        (HISTORY_FILE, is_cut),
+        (
+            LOCKS_FILE,
+            scenario.locks().is_some() && !folder.file(LOCKS_FILE).is_file(),
+        ),
+        (
+            TRANSACTIONS_FILE,
+            scenario.workload.transactions.is_some()
+                && transactions.as_ref().is_none_or(|lines| lines.torn.is_some()),
+        ),
+    ];
+    record.transactions = Transaction::all(transactions.map(|lines| lines.events).unwrap_or_default());
+    let timeline = folder.read_timeline()?.unwrap_or_default();
+    (record.windows, record.samples) = (timeline.faults, timeline.samples);
+    (record.final_reads_from, record.halt) = (timeline.final_reads_from, timeline.halt);
+    record.episodes = folder.read_episodes()?;
+    Ok(cut
+        .into_iter()
+        .filter_map(|(file, is_cut)| is_cut.then_some(file))
+        .collect())
+}
+
+/// The events of the history, which the user may have compressed, and whether it is missing or truncated.
+fn read_events(folder: &RunFolder) -> Result<(Vec<Event>, bool), FolderError> {
+    if let Some(lines) = folder.read_history()? {
+        return Ok((lines.events, lines.torn.is_some()));
+    }
+    let Some(path) = locate(folder.path()).ok().filter(|path| path.is_file()) else {
+        return Ok((Vec::new(), true));
+    };
+    let (history, summary) = checker::history::load(&path, None, |_, _| {})?;
+    let operations = (0..history.operations().len()).map(|number| history.both_ends(number));
+    let events = operations.flat_map(|(invocation, completion)| [invocation].into_iter().chain(completion));
+    Ok((events.collect(), summary.cut_short.is_some()))
+}
+
+/// The checks of histories that an incomplete record does not decide.
+fn unfounded(record: &RunRecord, cut_files: &[&str]) -> Vec<CheckName> {
+    // These need the counts of the clients, and the stalls of the machine.
+    let mut checks = vec![CheckName::Integrity, CheckName::LockExpiry];
+    let is_cut = |file| cut_files.contains(&file) || cut_files.contains(&TIMELINE_FILE);
+    // Only the plan says how wrong a clock was.
+    if is_cut(LOCKS_FILE)
+        || record
+            .windows
+            .iter()
+            .any(|window| window.kind == RandomKind::Clock.name())
+    {
+        checks.extend([CheckName::MutualExclusion, CheckName::FencingTokens]);
+    }
+    if record.transactions.is_empty() || cut_files.contains(&TIMELINE_FILE) {
+        checks.extend([CheckName::Isolation, CheckName::LostAppends]);
+    }
+    checks
+}
+
+/// Gives the scenario the deadlines of the terms, or else those that its file names, or else those of the run.
+fn set_deadlines(
+    scenario: &mut Scenario,
+    record: &RunRecord,
+    named: &NamedChecks,
+    terms: Terms,
+) -> Result<(), FolderError> {
+    let Some(own) = record.written else {
+        return Ok(());
+    };
+    let choose = |name, given: Option<Span>, named: Option<Within>, own: Within| {
+        let asked = given.map(Within::By).or(named).unwrap_or(own);
+        // Only a run can measure a deadline.
+        let is_invalid = asked.is_measured() || asked.deadline().is_some_and(|limit| limit.is_zero());
+        if asked != own && is_invalid {
+            Err(FolderError::Deadline(name))
+        } else {
+            Ok(asked)
+        }
+    };
+    let checks = &mut scenario.checks;
+    checks.recovers_within = choose(
+        CheckName::RecoversWithin,
+        terms.recovers_within,
+        named.recovers_within,
+        own.recovers_within,
+    )?;
+    checks.converges = choose(
+        CheckName::Converges,
+        terms.converges,
+        named.converges,
+        own.converges,
+    )?;
+    Ok(())
+}

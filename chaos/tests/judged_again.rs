@@ -1,0 +1,167 @@
+//! `chaos check` on the folders of simulated runs. `Scratch::run` asserts that each of them gives the verdict of its run.
+
+use std::fs;
+
+use reports::record::{CheckStatus, Verdict};
+
+use crate::runs::{Scratch, chaos, printed};
+
+const SIMULATED: [&str; 4] = ["--engine", "sim", "--seed", "1"];
+
+/// A run in which the leader is killed at this time, and the election takes about two seconds or more.
+#[track_caller]
+fn outage(at: &str, deadline: &str, more: &[&str], code: i32) -> Scratch {
+    let scratch = Scratch::new();
+    let file = scratch.write(&format!(
+        "name: outage\nduration: 12s\ncluster: {{ with: {{ election-timeout: 2s }} }}\nworkload: {{ rate: 100/s, clients: 200 }}\n\
+         checks: {{ recovers_within: {deadline} }}\nfaults: [kill: {{ target: leader, at: {at}, for: 200ms }}]\n"
+    ));
+    printed(&scratch.run(&file, &[&SIMULATED, more].concat()), code);
+    scratch
+}
+
+#[track_caller]
+fn check(scratch: &Scratch, arguments: &[&str], code: i32) -> String {
+    printed(
+        &chaos(&["check"])
+            .arg(scratch.out())
+            .args(arguments)
+            .output()
+            .unwrap(),
+        code,
+    )
+}
+
+#[track_caller]
+fn judged(scratch: &Scratch, arguments: &[&str], code: i32) -> Verdict {
+    serde_json::from_str(&check(scratch, &[arguments, &["--json"]].concat(), code)).unwrap()
+}
+
+fn statuses(verdict: Verdict) -> Vec<(String, CheckStatus)> {
+    verdict
+        .checks
+        .into_iter()
+        .map(|check| (check.name, check.status))
+        .collect()
+}
+
+#[track_caller]
+fn edit(scratch: &Scratch, file: &str, old: &str, new: &str) {
+    let path = scratch.out().join(file);
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(text.contains(old), "{text}");
+    fs::write(path, text.replacen(old, new, 1)).unwrap();
+}
+
+#[test]
+fn every_built_in_scenario_gives_its_verdict_again() {
+    for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios")).unwrap() {
+        let (path, scratch) = (file.unwrap().path(), Scratch::new());
+        if path.extension().is_some_and(|ending| ending == "yaml") {
+            let output = scratch.run(path.file_stem().unwrap().to_str().unwrap(), &SIMULATED);
+            assert!(scratch.out().join("verdict.json").is_file(), "{output:?}");
+        }
+    }
+}
+
+#[test]
+fn another_deadline_gives_what_a_run_with_it_gives() {
+    let (patient, hasty) = (outage("2s", "6s", &[], 0), outage("2s", "1s", &[], 3));
+    for (run, other, own, deadline, code) in [
+        (&patient, &hasty, "6s", "1s", 3),
+        (&hasty, &patient, "1s", "6s", 0),
+    ] {
+        let by_flag = judged(run, &["--recovers-within", deadline], code);
+        assert!(
+            by_flag.reason.contains(&format!("the run had `{own}`")),
+            "{by_flag:#?}"
+        );
+        edit(
+            run,
+            "scenario.yaml",
+            &format!("recovers_within: {own}"),
+            &format!("recovers_within: {deadline}"),
+        );
+        assert_eq!(judged(run, &[], code), by_flag);
+        assert_eq!(statuses(by_flag), statuses(other.verdict()));
+    }
+    assert!(check(&hasty, &["--converges", "1us"], 3).contains("LIVENESS     converges"));
+    check(&hasty, &["--converges", "0s"], 2);
+}
+
+#[test]
+fn a_deadline_beyond_the_end_of_the_load_is_inconclusive() {
+    let run = outage("10500ms", "1s", &[], 3);
+    let statuses = statuses(judged(&run, &["--recovers-within", "30s"], 4));
+    for name in ["recovers_within", "serves_clients"] {
+        assert_eq!(run.status_of(name), CheckStatus::Liveness);
+        assert!(
+            statuses.contains(&(name.to_owned(), CheckStatus::Inconclusive)),
+            "{statuses:?}"
+        );
+    }
+}
+
+#[test]
+fn other_evidence_gives_what_a_run_with_it_gives() {
+    let (history, all) = (
+        outage("2s", "1s", &["--evidence", "history"], 0),
+        outage("2s", "1s", &[], 3),
+    );
+    assert_eq!(judged(&history, &["--evidence", "all"], 3), all.verdict());
+    assert_eq!(judged(&all, &["--evidence", "history"], 0), history.verdict());
+}
+
+#[test]
+fn a_check_that_was_off_can_be_demanded_afterwards() {
+    let run = Scratch::new();
+    let file = run.write(
+        "name: stale\nduration: 3s\nworkload: { reads: serializable }\nchecks: { linearizable: false }\n",
+    );
+    printed(&run.run(&file, &SIMULATED), 0);
+    check(&run, &["--strict"], 1);
+    edit(&run, "scenario.yaml", "linearizable: false", "linearizable: true");
+    check(&run, &[], 1);
+}
+
+#[test]
+fn the_page_is_written_again_and_the_record_stays() {
+    let run = outage("2s", "6s", &[], 0);
+    let [page, facts] = ["report.html", "facts.json"].map(|name| run.out().join(name).display().to_string());
+    check(&run, &["--recovers-within", "1s", "--report", &page], 3);
+    assert!(
+        fs::read_to_string(page)
+            .unwrap()
+            .contains("no new write was acknowledged")
+    );
+    assert!(check(&run, &["--report", &facts], 2).contains("would overwrite"));
+    assert_eq!(judged(&run, &[], 0), run.verdict());
+}
+
+#[test]
+fn a_folder_without_facts_says_first_what_is_copied() {
+    let run = outage("2s", "1s", &[], 3);
+    edit(&run, "facts.json", "\"format\": 1", "\"format\": 2");
+    assert!(check(&run, &[], 2).contains("use a newer"));
+    fs::remove_file(run.out().join("facts.json")).unwrap();
+    let text = check(&run, &[], 3);
+    let second = text.lines().nth(1).unwrap();
+    assert!(
+        second.contains("copied") && second.contains("recovers_within") && !second.contains("linearizable"),
+        "{text}"
+    );
+    assert!(check(&run, &["--recovers-within", "6s"], 2).contains("lacks the facts"));
+}
+
+#[test]
+fn a_record_that_has_lost_a_line_or_a_file_is_no_pass() {
+    let run = outage("2s", "6s", &[], 0);
+    let history = fs::read_to_string(run.out().join("history.jsonl")).unwrap();
+    edit(&run, "history.jsonl", history.lines().last().unwrap(), "");
+    assert!(check(&run, &[], 4).contains("history.jsonl is missing or truncated"));
+    fs::write(run.out().join("history.jsonl"), history).unwrap();
+    for file in ["observations.jsonl", "timeline.json"] {
+        fs::remove_file(run.out().join(file)).unwrap();
+        assert!(check(&run, &[], 4).contains(&format!("{file} is missing or truncated")));
+    }
+}
