@@ -54,7 +54,8 @@ fn edit(scratch: &Scratch, file: &str, old: &str, new: &str) {
 }
 
 #[test]
-fn every_built_in_scenario_gives_its_verdict_again() {
+#[ignore = "simulates every built-in scenario"]
+fn long_proof_every_built_in_scenario_gives_its_verdict_again() {
     for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios")).unwrap() {
         let (path, scratch) = (file.unwrap().path(), Scratch::new());
         if path.extension().is_some_and(|ending| ending == "yaml") {
@@ -145,9 +146,10 @@ fn a_folder_without_facts_says_first_what_is_copied() {
     assert!(check(&run, &[], 2).contains("use a newer"));
     fs::remove_file(run.out().join("facts.json")).unwrap();
     let text = check(&run, &[], 3);
-    let second = text.lines().nth(1).unwrap();
+    // A long headline takes two lines.
+    let copied = text.lines().take(3).find(|line| line.contains("copied"));
     assert!(
-        second.contains("copied") && second.contains("recovers_within") && !second.contains("linearizable"),
+        copied.is_some_and(|line| line.contains("recovers_within") && !line.contains("linearizable")),
         "{text}"
     );
     assert!(check(&run, &["--recovers-within", "6s"], 2).contains("lacks the facts"));
@@ -160,7 +162,7 @@ fn a_record_that_has_lost_a_line_or_a_file_is_no_pass() {
     edit(&run, "history.jsonl", history.lines().last().unwrap(), "");
     assert!(check(&run, &[], 4).contains("history.jsonl is missing or truncated"));
     fs::write(run.out().join("history.jsonl"), history).unwrap();
-    for file in ["observations.jsonl", "timeline.json"] {
+    for file in ["answers.jsonl", "timeline.json"] {
         fs::remove_file(run.out().join(file)).unwrap();
         assert!(check(&run, &[], 4).contains(&format!("{file} is missing or truncated")));
     }

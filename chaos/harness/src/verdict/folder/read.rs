@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use checker::history::LoadError;
 use checker::history::read::locate;
+use record::answers::ANSWERS_FILE;
 use record::transaction::TRANSACTIONS_FILE;
 use record::{
-    CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, Outcome, RecordError, RunFolder, RunKind,
-    TIMELINE_FILE, Verdict,
+    CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError,
+    RunFolder, RunKind, TIMELINE_FILE, Verdict,
 };
 use serde::Deserialize;
 
@@ -31,7 +32,10 @@ pub(crate) enum FolderError {
     Scenario(#[from] ScenarioError),
     #[error("{} has format {found}, and this version reads only format {FORMAT}; use a newer `chaos`", path.display())]
     Format { path: PathBuf, found: u32 },
-    #[error("{} lacks the facts for another deadline: it is from an earlier release, or incomplete; repeat the run with that deadline", .0.display())]
+    #[error(
+        "{} lacks the facts for another deadline: it is from an earlier release, or incomplete; repeat the run with that deadline",
+        .0.display()
+    )]
     NoFacts(PathBuf),
     #[error("to judge a run by another `{0}`, give it a duration above zero, such as 5s")]
     Deadline(CheckName),
@@ -238,6 +242,18 @@ fn unfounded(record: &RunRecord, cut_files: &[&str]) -> Vec<CheckName> {
     // These need the counts of the clients, and the stalls of the machine.
     let mut checks = vec![CheckName::Integrity, CheckName::LockExpiry];
     let is_cut = |file| cut_files.contains(&file) || cut_files.contains(&TIMELINE_FILE);
+    // These compare one file with another, so a missing line would look like a wrong answer.
+    if [HISTORY_FILE, OBSERVATIONS_FILE, ANSWERS_FILE]
+        .into_iter()
+        .any(is_cut)
+    {
+        checks.extend([
+            CheckName::Watches,
+            CheckName::Scans,
+            CheckName::ExactlyOnce,
+            CheckName::OperatorAnswers,
+        ]);
+    }
     // Only the plan says how wrong a clock was.
     if is_cut(LOCKS_FILE)
         || record

@@ -144,8 +144,10 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             None if is_hit && self.on_disk_error() == OnDiskError::NeedsRestart => {
                 self.cluster.node_mut(node).kill_if_running().await?;
                 self.monitor.set_down(node, true);
-                injection.deviates(Deviation::EndedAfterError, format!("{name} was ended after a disk error (SIGKILL), because of `on_disk_error: needs-restart`"
-                ));
+                let what = format!(
+                    "{name} was ended after a disk error (SIGKILL), because of `on_disk_error: needs-restart`"
+                );
+                injection.deviates(Deviation::EndedAfterError, what);
             }
             None => {
                 injection.deviates(Deviation::KeptRunning, format!("{name} kept running"));
