@@ -140,6 +140,15 @@ fn the_page_is_written_again_and_the_record_stays() {
 }
 
 #[test]
+fn a_page_has_the_marks_of_its_own_verdict() {
+    let run = outage("2s", "1s", &[], 3);
+    let page = run.out().join("again.html").display().to_string();
+    edit(&run, "finding-periods.json", "overdue", "noticed");
+    check(&run, &["--report", &page], 3);
+    assert!(fs::read(page).unwrap() == fs::read(run.out().join("report.html")).unwrap());
+}
+
+#[test]
 fn a_folder_without_facts_says_first_what_is_copied() {
     let run = outage("2s", "1s", &[], 3);
     edit(&run, "facts.json", "\"format\": 1", "\"format\": 2");

@@ -99,10 +99,10 @@ impl Core {
         self.is_quarantined
     }
 
-    /// The last committed entry on this node's disk, for [`Core::restore_commit`]. `None` while the term is not on disk, and during a
+    /// The last committed entry in the log on disk, for [`Core::restore_commit`]. `None` while the term is not on disk, and during a
     /// recovery: the earlier record may be the only evidence of the loss.
     pub(crate) fn committed(&self) -> Option<Committed> {
-        let index = self.log.commit().min(self.log.durable());
+        let index = self.log.commit().min(self.log.written());
         let term = self.log.term_at(index)?;
         (index > 0 && self.hard_state_is_durable() && self.recovering_until.is_none()).then_some(Committed {
             last: Position { term, index },
@@ -110,10 +110,10 @@ impl Core {
         })
     }
 
-    /// Continues with the commit index from before a restart. If the log lacks that entry, the disk has lost synced writes, and the node
-    /// starts to recover; `lost_commit` keeps the entry, which every later leader must have. Returns true for such a loss, unless it was
-    /// known.
-    pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) -> bool {
+    /// Continues with the commit index from before a restart. If the log lacks that entry, `lost_commit` keeps it: every later leader must
+    /// have it. It is only a lower bound of what is lost, so the caller must also [mark the loss](Core::mark_state_lost), unless the log
+    /// knows its extent.
+    pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) {
         let has_entry = self.log.term_at(last.index) == Some(last.term);
         if known_in > self.term() {
             // The disk has lost this term, and with it any vote in it. A vote for itself keeps the node from giving another.
@@ -126,6 +126,5 @@ impl Core {
             self.log.commit_to(kept.index);
         }
         self.lost_commit = (!has_entry && last.index > self.log.commit()).then_some(last);
-        self.lost_commit.is_some() && self.recover_until(last)
     }
 }

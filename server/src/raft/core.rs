@@ -54,7 +54,7 @@ pub(super) struct Leadership {
     pub(super) pending_bytes: usize,
     /// `pending_bytes` covers the entries after this index.
     pub(super) pending_after: Index,
-    /// For this many ticks a stalled disk is no reason to step down, because those of the followers have stalled too.
+    /// For this many ticks a stalled disk is no reason to step down, because the followers could elect no successor.
     pub(super) shared_stall_ticks_left: u32,
     /// The leadership transfer in progress.
     pub(super) transfer: Option<Transfer>,
@@ -312,10 +312,15 @@ impl Core {
     /// Appends a command to the log if this node is the leader, and returns its position. The command is committed if an entry
     /// with the same index and term is applied; if the term differs, it was replaced and never took effect.
     pub fn propose(&mut self, payload: Bytes) -> Result<Position, Refused> {
+        self.propose_unless(self.unfit, payload)
+    }
+
+    /// Like [`Core::propose`], but the caller says whether this node `is_unfit` for this command.
+    pub(crate) fn propose_unless(&mut self, is_unfit: bool, payload: Bytes) -> Result<Position, Refused> {
         match &self.role {
             Role::Leader(leadership) if leadership.transfer.is_some() => return Err(Refused::Transferring),
             Role::Leader(_) if self.transfer_is_stuck => return Err(Refused::Transferring),
-            Role::Leader(_) if self.unfit => return Err(Refused::Unfit),
+            Role::Leader(_) if is_unfit => return Err(Refused::Unfit),
             Role::Leader(_) => {}
             _ => return Err(Refused::NotLeader(self.leader)),
         }

@@ -15,7 +15,7 @@ use super::*;
 use crate::kv::Store;
 use crate::raft::{Config, Core, IoSeq, NodeId, Position, Recovered, SnapshotMeta};
 use crate::replica::waiting::Fate;
-use crate::wal::LogSpace;
+use crate::wal::{LogSpace, Measured};
 
 /// Requests are identified by names.
 struct TestRequestIds;
@@ -418,16 +418,69 @@ fn a_full_disk_takes_a_snapshot_and_the_entries_that_were_kept_for_followers() {
     cluster.advance(10);
     let replica = &mut cluster.nodes[0].replica;
     let applied = replica.store().applied();
-    replica.set_log_space(LogSpace {
-        segment_bytes: 1000,
-        removable_at: vec![applied],
-        free_bytes: Some(999),
-    });
+    replica.set_log_space(
+        LogSpace {
+            segment_bytes: 1000,
+            removable_at: vec![applied],
+            measured: Some(Measured {
+                free_bytes: 999,
+                segments: 2,
+                spares: 0,
+            }),
+        },
+        false,
+    );
     replica.tick(true);
     cluster.settle();
     let replica = &cluster.nodes[0].replica;
     assert_eq!(replica.newest_snapshot().index, applied);
     assert_eq!(replica.core().base().index, applied);
+}
+
+#[test]
+fn swaps_in_sessions_need_room_for_the_values_that_they_may_return() {
+    let mut cluster = Cluster::new(1);
+    let encoded = |kind, stamp| {
+        Command {
+            kind: Some(kind),
+            stamp,
+            ..Command::default()
+        }
+        .encode_to_vec()
+        .into()
+    };
+    let put = Kind::Put(Put {
+        key: String::new(),
+        value: vec![1; 10_000].into(),
+    });
+    cluster.nodes[0].replica.write(|| encoded(put, None), None, "put");
+    cluster.settle();
+    let replica = &mut cluster.nodes[0].replica;
+    // Half of the free space holds the value, and two copies of it.
+    let measured = Some(Measured {
+        free_bytes: 70_000,
+        segments: 2,
+        spares: 0,
+    });
+    replica.set_log_space(
+        LogSpace {
+            segment_bytes: 1000,
+            removable_at: Vec::new(),
+            measured,
+        },
+        false,
+    );
+    cluster.nodes[0].disk_hangs = true;
+    for who in ["first", "second", "third"] {
+        let swap = || encoded(Kind::CompareAndSwap(Default::default()), Some(Default::default()));
+        cluster.nodes[0].replica.write(swap, None, who);
+        cluster.settle();
+        cluster.advance(10);
+    }
+    assert_eq!(
+        cluster.nodes[0].answers[1..],
+        [("third", "Overloaded".to_owned())]
+    );
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub struct Replica<W: RequestIds> {
     pub(super) batcher: ProposalBatcher<Proposal<W::Write>>,
     /// Buffer for proposals on their way to the core, kept for its memory.
     pub(super) due: Vec<Proposal<W::Write>>,
+    /// On a tight disk: the unapplied entries whose replies may add values to a session, with the size of these.
+    pub(super) reply_bytes: Vec<(Index, u64)>,
     pub(super) writes: Writes<W::Write>,
     pub(super) reads: Reads<W::Read>,
     /// Reads of this turn; they share one token.
@@ -81,6 +83,8 @@ impl<W: RequestIds> Replica<W> {
         snapshot: Position,
         limits: SnapshotLimits,
     ) -> Replica<W> {
+        let mut snapshots = SnapshotPolicy::new(snapshot, limits);
+        snapshots.disk.snapshot_stored(store.snapshot_bytes());
         Replica {
             own_id,
             core,
@@ -90,11 +94,12 @@ impl<W: RequestIds> Replica<W> {
             effects: Effects::default(),
             batcher: ProposalBatcher::default(),
             due: Vec::new(),
+            reply_bytes: Vec::new(),
             writes: Writes::default(),
             reads: Reads::default(),
             reads_new: Vec::new(),
             peers: BTreeMap::new(),
-            snapshots: SnapshotPolicy::new(snapshot, limits),
+            snapshots,
             admin: PendingAdmin::default(),
             configuration: None,
             cluster_id_proposed_in: None,
@@ -118,8 +123,8 @@ impl<W: RequestIds> Replica<W> {
 
     /// Advances the protocol's clock by one tick.
     pub fn tick(&mut self, disk_is_full: bool) {
-        self.core.set_unfit(disk_is_full);
         self.watch_disk_space(disk_is_full);
+        self.core.set_unfit(self.is_out_of_space());
         self.core.tick();
         self.drop_abandoned_reads();
     }

@@ -6,59 +6,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::error::{Corruption, WalError};
-use super::frame::{FrameBuffer, FramePosition, Lsn, SECTOR_BYTES};
-use super::prepare::{LARGE_FRAME_BYTES, Preparer};
+use super::error::WalError;
+use super::frame::{FrameBuffer, FramePosition, Lsn};
+use super::options::WalOptions;
+use super::prepare::Preparer;
 use super::record;
-use super::recover::{self, RecoveryInfo, Scan};
-use super::segment::{self, NODE_NAME_BYTES_MAX, Segment};
+use super::recover::{RecoveryInfo, Scan};
+use super::segment::{self, Order, Segment};
 use super::shape::{Shape, Violation};
+use super::space::Measured;
 use super::spares::release_segment;
 use super::stats::WalStats;
+use super::unopened::UnopenedLog;
 use crate::disk::{Disk, DiskLock, LockError};
 use crate::raft::{HardState, Index, Io, IoSeq, Position, Recovered};
-
-/// Options of a log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WalOptions {
-    /// The name of the node that owns the log. Stored and checked in every segment.
-    pub node: String,
-    /// Size of a segment. Only a group that does not fit creates a larger one.
-    pub segment_bytes: u64,
-    /// Frames start at multiples of this: a power of two, at least a sector. Applies to new segments.
-    pub align_bytes: u32,
-    /// A group is complete above this size, or above a quarter of a segment.
-    pub group_bytes_max: usize,
-    /// No other node has a copy of this log, so damage is an error and not recovered from.
-    pub only_copy: bool,
-}
-
-impl WalOptions {
-    /// The defaults for the log of `node`: segments of 16 MiB, frames aligned to 4 KiB, groups of 4 MiB.
-    pub fn new(node: impl Into<String>) -> WalOptions {
-        WalOptions {
-            node: node.into(),
-            segment_bytes: 16 << 20,
-            align_bytes: 4096,
-            group_bytes_max: 4 << 20,
-            only_copy: false,
-        }
-    }
-
-    fn check(&self) -> Result<(), WalError> {
-        let align = self.align_bytes as usize;
-        let problem = if self.node.is_empty() || self.node.len() > NODE_NAME_BYTES_MAX {
-            "a node's name has 1 to 255 bytes"
-        } else if !align.is_power_of_two() || align < SECTOR_BYTES {
-            "align_bytes must be a power of two and at least 512"
-        } else if !self.segment_bytes.is_multiple_of(align as u64) || self.segment_bytes < 2 * align as u64 {
-            "segment_bytes must be a multiple of align_bytes and at least twice as much"
-        } else {
-            return Ok(());
-        };
-        Err(WalError::Options(problem))
-    }
-}
 
 /// A segment that contains a part of the log. The last one is the current one.
 #[derive(Debug, Clone, Copy)]
@@ -90,6 +51,8 @@ pub struct Wal {
     offset: u64,
     next: Next,
     preparer: Option<Preparer>,
+    /// The syncs and bytes of the log at the last order of a segment.
+    written_before: (u64, u64),
     /// Number of the next frame. All earlier ones are durable.
     lsn_next: Lsn,
     prev_crc: u32,
@@ -145,25 +108,23 @@ impl Wal {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
-        options.check()?;
-        let scan = match recover::scan(&*disk, dir, &options)? {
-            Some(mut scan) => {
-                if held_out!(H30)
-                    && let Some(cut) = &scan.info.cut
-                {
-                    return Err(WalError::Corrupt(Box::new(Corruption {
-                        path: cut.path.clone(),
-                        offset_bytes: cut.offset_bytes,
-                        frame: cut.frame,
-                        index_first: scan.shape.end().index + 1,
-                        index_last: None,
-                        what: "the frame is incomplete".to_owned(),
-                    })));
-                }
-                scan.clean(&*disk, dir, &options)?;
-                scan
-            }
-            None => Scan::empty(Segment::prepare(&*disk, dir, 1, &options, 0)?),
+        UnopenedLog::read(disk, dir, options)?.open(snapshot, lock)
+    }
+
+    /// Continues a log whose files are as `scan` describes them.
+    pub(super) fn resume(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+        scan: Scan,
+        snapshot: Position,
+        lock: Box<dyn DiskLock>,
+    ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
+        let gap = scan.gap_after(snapshot, dir);
+        let lost = if scan.has_dropped_writes {
+            Some(Position::UNKNOWN_LOSS)
+        } else {
+            gap.as_ref().map(|_| scan.shape.end())
         };
         let Scan {
             mut recovered,
@@ -186,6 +147,7 @@ impl Wal {
             offset,
             next: open.next().map_or(Next::Missing, Next::Ready),
             preparer: None,
+            written_before: (0, 0),
             lsn_next,
             prev_crc,
             frame: FrameBuffer::default(),
@@ -198,21 +160,21 @@ impl Wal {
             stats: Arc::default(),
             _lock: lock,
         };
-        wal.stats.set_segments(&wal.held, wal.options.segment_bytes);
-        wal.continue_after(snapshot, &mut recovered, &mut info)?;
+        wal.report_segments();
+        info.damage = gap.or(info.damage);
+        wal.continue_after(snapshot, lost, &mut recovered)?;
         recovered.suspect = wal.shape.suspect();
         Ok((wal, recovered, info))
     }
 
-    /// Continues the log from the newest snapshot, and empties the log if it does not contain the snapshot's last entry. If the log
-    /// starts after the snapshot, a later snapshot is lost, and with it entries that this node acknowledged.
+    /// Continues the log from the newest snapshot, and empties the log if it does not contain the snapshot's last entry. That removes
+    /// the evidence of a loss, so the same frame records up to where acknowledged entries are `lost`.
     fn continue_after(
         &mut self,
         snapshot: Position,
+        lost: Option<Position>,
         recovered: &mut Recovered,
-        info: &mut RecoveryInfo,
     ) -> Result<(), WalError> {
-        let gap = recovered.base.index > snapshot.index && !mutant!(M35);
         let known = match snapshot.index.checked_sub(recovered.base.index) {
             Some(0) => Some(recovered.base.term),
             Some(behind) => recovered.entries.get(behind as usize - 1).map(|entry| entry.term),
@@ -221,26 +183,9 @@ impl Wal {
         if known == Some(snapshot.term) || held_out!(H23) && self.shape.end().index < snapshot.index {
             return Ok(());
         }
-        if gap {
-            let lost = self.shape.end();
-            let damage = Corruption {
-                path: self.dir.clone(),
-                offset_bytes: 0,
-                frame: self.lsn_next,
-                index_first: snapshot.index + 1,
-                index_last: Some(lost.index),
-                what: format!(
-                    "the log starts after entry {}, and no usable snapshot reaches that far",
-                    recovered.base.index
-                ),
-            };
-            if self.options.only_copy {
-                // The rest of this log is the last copy of its data.
-                return Err(WalError::Corrupt(Box::new(damage)));
-            }
+        if let Some(lost) = lost {
             self.shape.set_suspect(lost);
             self.frame.push_suspect(lost);
-            info.damage = Some(damage);
         }
         // The node may have installed the snapshot before it wrote that snapshot's term. It cannot have voted in that
         // term, as it would have written that first.
@@ -287,7 +232,7 @@ impl Wal {
     /// Like [`Wal::stage`], but splits a request that would fill more than half a segment, and stages only the entries
     /// for which the group has room. The returned rest must be staged next; the request counts as staged with its last
     /// part.
-    pub(super) fn stage_part(&mut self, io: Io) -> Result<Option<Io>, WalError> {
+    pub(crate) fn stage_part(&mut self, io: Io) -> Result<Option<Io>, WalError> {
         let bytes: u64 = io.entries.iter().map(record::entry_bytes).sum();
         if bytes <= self.options.segment_bytes / 2 {
             return self.stage(&io).map(|()| None);
@@ -331,8 +276,7 @@ impl Wal {
             return Ok(());
         }
         if self.stays_full {
-            let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-            return Err(WalError::io("prepare the log segment", &self.dir, full));
+            return Err(WalError::no_room(&self.dir));
         }
         if let Err(error) = self.make_room() {
             self.stays_full = held_out!(H43) && error.is_full();
@@ -377,7 +321,7 @@ impl Wal {
             self.held.pop_front();
         }
         if self.held.len() < held {
-            self.stats.set_segments(&self.held, self.options.segment_bytes);
+            self.report_segments();
         }
         Ok(held - self.held.len())
     }
@@ -398,7 +342,7 @@ impl Wal {
     }
 
     /// Whether another request may join the staged frame.
-    pub(super) fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         (self.frame.len_bytes() as u64) < self.group_bytes_max()
     }
 
@@ -408,7 +352,7 @@ impl Wal {
     }
 
     /// Number of the last staged request.
-    pub(super) fn staged_seq(&self) -> Option<IoSeq> {
+    pub(crate) fn staged_seq(&self) -> Option<IoSeq> {
         self.seq
     }
 
@@ -517,7 +461,7 @@ impl Wal {
             synced.map_err(|source| WalError::io("sync the log", path, source))?;
         }
         self.stats.synced(bytes.len() as u64, before.elapsed());
-        if bytes.len() as u64 >= LARGE_FRAME_BYTES {
+        if bytes.len() as u64 >= self.options.large_frame_bytes() {
             // Only a restart reads the log, and the next frame can reuse this memory.
             let _ = file.forget_cache();
         }
@@ -544,20 +488,22 @@ impl Wal {
         let number = self.current.number + 1;
         self.current = match mem::replace(&mut self.next, Next::Missing) {
             Next::Ready(segment) => segment,
-            Next::Missing => Segment::prepare(&*self.disk, &self.dir, number, &self.options, 0)?,
+            Next::Missing => {
+                self.stats.check_segment_limit(&self.dir)?;
+                let order = self.order_next();
+                Segment::prepare(&*self.disk, &self.dir, order, &self.options, 0)?
+            }
             Next::Requested => match self.preparer.as_ref().and_then(Preparer::take) {
                 Some(segment) => segment?,
                 None => {
                     self.next = Next::Requested;
-                    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-                    let path = self.dir.join(segment::file_name(number));
-                    return Err(WalError::io("prepare the log segment", &path, full));
+                    return Err(WalError::no_room(&self.dir.join(segment::file_name(number))));
                 }
             },
         };
         assert_eq!(self.current.number, number, "segments are numbered without gaps");
         self.held.push_back(HeldSegment { number, index_max: 0 });
-        self.stats.set_segments(&self.held, self.options.segment_bytes);
+        self.report_segments();
         self.offset = self.current.first_frame_at();
         self.request_next();
         Ok(())
@@ -571,14 +517,48 @@ impl Wal {
             "segment {number} holds frames, and must not be replaced"
         );
         let frame_bytes = self.frame.extent_bytes(self.options.align_bytes as usize) as u64;
-        self.current = Segment::prepare(&*self.disk, &self.dir, number, &self.options, frame_bytes)?;
+        let order = Order {
+            number,
+            expects_large_frames: true,
+        };
+        self.current = Segment::prepare(&*self.disk, &self.dir, order, &self.options, frame_bytes)?;
         self.offset = self.current.first_frame_at();
         Ok(())
     }
 
+    /// Publishes the segments that the log holds. The thread that allocates segments also measures the disk, so that no measurement
+    /// counts the space of one twice.
+    fn report_segments(&self) {
+        self.stats.set_segments(&self.held, self.options.segment_bytes);
+        if self.preparer.is_none() {
+            self.measure_disk();
+        }
+    }
+
+    /// Measures the disk of a log that has no thread to do so.
+    pub(crate) fn measure_disk(&self) {
+        self.stats.set_measured(Measured::of(&*self.disk, &self.dir));
+    }
+
+    /// The order for the next segment, by the frames since the last order.
+    fn order_next(&mut self) -> Order {
+        let now = self.stats.snapshot();
+        let (syncs, bytes) = mem::replace(&mut self.written_before, (now.syncs, now.bytes));
+        let average_bytes = (now.bytes - bytes).checked_div(now.syncs - syncs);
+        Order {
+            number: self.current.number + 1,
+            expects_large_frames: average_bytes
+                .is_some_and(|bytes| bytes >= self.options.large_frame_bytes()),
+        }
+    }
+
     fn request_next(&mut self) {
-        if let (Some(preparer), Next::Missing) = (&mut self.preparer, &self.next) {
-            preparer.prepare(self.current.number + 1);
+        if self.preparer.is_none() || !matches!(self.next, Next::Missing) {
+            return;
+        }
+        let order = self.order_next();
+        if let Some(preparer) = &mut self.preparer {
+            preparer.prepare(order);
             preparer.report_usage(self.offset);
             self.next = Next::Requested;
         }

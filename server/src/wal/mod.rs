@@ -25,7 +25,8 @@
 //! Every segment starts with a checkpoint, the state of the log without its entries. So [`Wal::release`] can remove
 //! earlier segments as soon as a snapshot includes their entries; under load, their files become new segments. Space
 //! for one segment is always reserved ahead, so a full disk is detected while there is still room for votes and for
-//! entries already accepted. After that, the log waits for space and no request fails.
+//! entries already accepted. After that, the log waits for space and no request fails. It does the same at the
+//! limit of segments that its node sets, to leave room for the snapshot that will release them.
 //!
 //! # What it never does
 //!
@@ -40,7 +41,8 @@
 //! # What it cannot detect
 //!
 //! No later frame confirms the newest one. If a whole sector of it is lost (reads as zeros again, after a lost write or
-//! a disk that lied about a sync), it looks like a torn write and is removed. Single damaged bytes are detected. If its
+//! a disk that lied about a sync), it looks like a torn write. It is removed, and a copy of it is kept. Only the
+//! node's file `committed` can tell the two apart, so a node compares that with the log before it opens it. Single damaged bytes are detected. If its
 //! first sector and all others are lost, no trace of it is left. (The first frame after removed segments is an
 //! exception: these are removed only once it is synced, so it is never taken for torn.) Nor can it detect that the
 //! newest segment was deleted together with the one in preparation after it. And a disk that tears writes *within* a
@@ -50,9 +52,11 @@
 //! [`Io`]: crate::raft::Io
 
 mod contents;
+mod copies;
 mod error;
 pub mod frame;
 mod log;
+mod options;
 mod prepare;
 mod rebuild;
 mod record;
@@ -64,16 +68,21 @@ mod space;
 mod spares;
 mod stats;
 mod thread;
+mod unopened;
 mod verdict;
 
 pub(crate) use contents::Contents;
 pub use error::{Corruption, WalError};
-pub use log::{Wal, WalOptions};
+pub use log::Wal;
+pub use options::WalOptions;
 pub(crate) use recover::read_file;
 pub use recover::{Cut, RecoveryInfo};
 #[cfg(feature = "faults")]
 pub(crate) use segment::number_of;
 pub use shape::Violation;
 pub(crate) use space::LogSpace;
+#[cfg(test)]
+pub(crate) use space::Measured;
 pub use stats::{WalStats, WalStatsSnapshot};
 pub use thread::{WalHandle, WalThread};
+pub(crate) use unopened::UnopenedLog;

@@ -3,14 +3,16 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
+use super::copies::keep_cut;
 use super::error::{Corruption, WalError};
 use super::frame::Lsn;
-use super::log::{HeldSegment, WalOptions};
+use super::log::HeldSegment;
+use super::options::WalOptions;
 use super::rebuild;
 use super::scanner::Scanner;
 use super::segment::{self, Segment};
 use super::shape::Shape;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::raft::{HardState, Position, Recovered};
 
 /// What was found when a log was opened.
@@ -63,6 +65,8 @@ pub(super) struct Scan {
     /// Segments of an abandoned log.
     pub(super) obsolete: Vec<PathBuf>,
     pub(super) ranges_to_zero: Vec<ZeroOut>,
+    /// Evidence from outside the log shows that the disk has dropped synced writes.
+    pub(super) has_dropped_writes: bool,
     /// The plan for damage that the node can recover from.
     pub(super) rebuild: Option<Rebuild>,
 }
@@ -189,6 +193,7 @@ impl Scan {
             unfinished: Vec::new(),
             obsolete: Vec::new(),
             ranges_to_zero: Vec::new(),
+            has_dropped_writes: false,
             rebuild: None,
         }
     }
@@ -205,7 +210,20 @@ impl Scan {
         }
     }
 
-    /// Durably removes what was never acknowledged. Can be interrupted and repeated.
+    /// The damage of a log that starts after the newest usable snapshot.
+    pub(super) fn gap_after(&self, snapshot: Position, dir: &Path) -> Option<Corruption> {
+        let base = self.recovered.base.index;
+        (base > snapshot.index && !mutant!(M35)).then(|| Corruption {
+            path: dir.to_owned(),
+            offset_bytes: 0,
+            frame: self.lsn_next,
+            index_first: snapshot.index + 1,
+            index_last: Some(self.shape.end().index),
+            what: format!("the log starts after entry {base}, and no usable snapshot reaches that far"),
+        })
+    }
+
+    /// Durably removes what follows the intact frames, and keeps a copy of it. Can be interrupted and repeated.
     pub(super) fn clean(
         &mut self,
         disk: &dyn Disk,
@@ -219,11 +237,13 @@ impl Scan {
         for cut in &self.ranges_to_zero {
             let segment = self.open.iter().find(|s| s.number == cut.number);
             let segment = segment.expect("only open segments are cut");
-            let zeros =
-                vec![0; usize::try_from(cut.to - cut.from).expect("a part of a file read into memory")];
+            let len = usize::try_from(cut.to - cut.from).expect("a part of a file read into memory");
+            let data = read_up_to(&*segment.file, cut.from, len)
+                .map_err(|source| WalError::io("read", &segment.path, source))?;
+            keep_cut(disk, dir, self.lsn_next, &data, self.has_dropped_writes)?;
             segment
                 .file
-                .write_all_at(&zeros, cut.from)
+                .write_all_at(&vec![0; len], cut.from)
                 .and_then(|()| segment.file.sync_data())
                 .map_err(|source| WalError::io("cut the end off", &segment.path, source))?;
         }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use record::{Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict};
 use reports::detail::Detail;
-use reports::internal::{with_logs, write_timed_logs};
+use reports::internal::{with_evidence, write_timed_logs};
 use reports::{JudgedRun, with_causes};
 
 use super::failure::Failure;
@@ -47,6 +47,12 @@ impl Finished {
                 record.is_external = manifest.is_external();
                 results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
                 let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
+                // Only the page needs the periods, so the verdict stands without them.
+                if let Err(error) =
+                    verdict::finding_periods(run.scenario, &mut record, &judgement).write(folder)
+                {
+                    tracing::warn!("cannot record the times of the findings: {}", with_causes(&error));
+                }
                 (judgement, Some(record))
             }
             Err(failure) => {
@@ -83,7 +89,7 @@ impl Finished {
         {
             tracing::warn!("cannot add times to the logs: {}", with_causes(&error));
         }
-        let page = with_logs(finished.judged(), folder).page(&detail);
+        let page = with_evidence(finished.judged(), folder).page(&detail);
         match folder.write_file(REPORT_FILE, page.as_bytes()) {
             Ok(path) => finished.report = Some(path),
             Err(error) => tracing::error!("cannot write the report: {}", with_causes(&error)),

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
+use server::simulation::internal::measure_disk;
 use server::snapshot::{Incoming, Stored};
 
 use super::{Actions, AdminReply, AdminRequest, Node, SnapshotError, Tickets, consume};
@@ -59,6 +60,7 @@ impl Node {
                     .and_then(|()| incoming.finish())
                     .map_err(|error| record::with_causes(&error))
             });
+        measure_disk(&self.wal);
         let (stored, loaded) = arrived.map_err(|_| SnapshotError::Disk)?;
         let meta = stored.meta.clone();
         let installed = self.replica.install_snapshot(from, term, meta, loaded.store);
@@ -79,10 +81,12 @@ impl Node {
             let connection = self.connections.get(&peer).map(|epoch| (term, *epoch));
             // A late acknowledgement of older entries also leads to a second snapshot, although the log was kept.
             let base = self.core().base().index;
-            if self
-                .snapshots_sent
-                .get(&peer)
-                .is_some_and(|(sent_on, last)| Some(*sent_on) == connection && *last < base)
+            // A disk that is almost full keeps no entries for followers.
+            if !self.disk.is_small()
+                && self
+                    .snapshots_sent
+                    .get(&peer)
+                    .is_some_and(|(sent_on, last)| Some(*sent_on) == connection && *last < base)
             {
                 actions.starved = Some(peer);
             }
@@ -104,6 +108,7 @@ impl Node {
             .snapshots
             .write_if_needed(self.newest.as_ref(), &frozen, meta);
         drop(frozen);
+        measure_disk(&self.wal);
         let taken = match &written {
             Ok(Some(_)) => SnapshotResult::Written(last),
             Ok(None) => SnapshotResult::UpToDate,

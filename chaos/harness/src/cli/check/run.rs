@@ -8,13 +8,13 @@ use edges::output::Destination;
 use record::{EventKind, Run, RunFolder, Timeline, with_causes};
 use reports::JudgedRun;
 use reports::detail::Detail;
-use reports::internal::with_logs;
+use reports::internal::with_periods;
 
 use super::super::{print_stdout, usage_error};
 use super::transactions::NO_TRANSACTIONS;
 use super::{CheckArgs, data_type, exit_code, format_verdict, json, times, write_export, write_report};
 use crate::verdict::folder::SavedRun;
-use crate::verdict::{CheckOptions, Judgement};
+use crate::verdict::{CheckOptions, Judgement, finding_periods};
 
 /// Has a run judged, whose reading began at `started`, and shows the verdict.
 pub(super) fn check(
@@ -33,6 +33,7 @@ pub(super) fn check(
         history: arguments.history_options(),
         isolation: arguments.isolation,
     });
+    let page = report.as_ref().map(|_| page(folder, &mut saved, &judgement));
     let record = saved.record;
     print_stdout(if arguments.json {
         json(&judgement)
@@ -60,7 +61,7 @@ pub(super) fn check(
     let is_exported = history
         .zip(arguments.export.as_ref())
         .is_none_or(|(history, file)| write_export(&history, file));
-    let is_reported = write_report(arguments, report, || page(folder, &judgement, record.episodes));
+    let is_reported = write_report(arguments, report, || page.unwrap_or_default());
     exit_code(&judgement.verdict, is_exported && is_reported)
 }
 
@@ -78,13 +79,15 @@ fn history_for_flags(arguments: &CheckArgs, saved: &SavedRun) -> Result<Option<H
 }
 
 /// The page of the run, with this judgement in the place of its own.
-fn page(folder: &RunFolder, judgement: &Judgement, episodes: record::Episodes) -> String {
+fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> String {
     let mut run = Run::read(folder).unwrap_or_else(|error| Run {
         folder: folder.name(),
         notes: vec![with_causes(&error)],
         ..Run::default()
     });
     run.verdict = Some(judgement.verdict.clone());
-    let judged = JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(episodes);
-    with_logs(judged, folder).page(&Detail::read(folder, &run))
+    let judged =
+        JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
+    let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
+    with_periods(judged, periods, folder).page(&Detail::read(folder, &run))
 }

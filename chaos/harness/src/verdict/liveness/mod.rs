@@ -18,6 +18,8 @@ mod pause_tests;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use record::effects::FaultEffect;
 use record::{Check, CheckName, CheckStatus, Nanos, Observation};
 
@@ -52,6 +54,18 @@ struct Facts<'a> {
     stalls: &'a [Stall],
 }
 
+/// The result of a check, with the period in which its deadline was missed.
+struct TimedCheck {
+    check: Check,
+    period: Option<Period>,
+}
+
+impl From<Check> for TimedCheck {
+    fn from(check: Check) -> TimedCheck {
+        TimedCheck { check, period: None }
+    }
+}
+
 /// The checks of a run whose load has run to its end; none if the scenario has no deadline.
 pub(super) fn checks(
     scenario: &Scenario,
@@ -84,6 +98,29 @@ pub(super) fn checks_until(
 }
 
 fn every_check(facts: &Facts<'_>) -> Vec<Check> {
+    of_load(facts).into_iter().map(|timed| timed.check).collect()
+}
+
+/// The period that each liveness violation names, by the name of its check.
+pub(super) fn overdue_periods(
+    scenario: &Scenario,
+    nodes: &[String],
+    record: &RunRecord,
+    measured: &Measured,
+) -> BTreeMap<String, Period> {
+    let Some(facts) = Facts::new(scenario, nodes, record, measured) else {
+        return BTreeMap::new();
+    };
+    let of_probes = services::miss(scenario, record).map(|miss| services::judge(&facts, &miss));
+    of_load(&facts)
+        .into_iter()
+        .chain(of_probes)
+        .filter(|timed| timed.check.status == CheckStatus::Liveness)
+        .filter_map(|timed| Some((timed.check.name, timed.period?)))
+        .collect()
+}
+
+fn of_load(facts: &Facts<'_>) -> Vec<TimedCheck> {
     let checks = [
         Some(shards::extend(facts, writes::check(facts))),
         clients::serves_clients(facts),
@@ -184,7 +221,14 @@ impl<'a> Facts<'a> {
 
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
     /// machine never ran for that long without a stall.
-    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> Check {
+    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> TimedCheck {
+        TimedCheck {
+            check: self.judge_miss(name, period, limit, what),
+            period: Some(period),
+        }
+    }
+
+    fn judge_miss(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> Check {
         let what = format!("{what} (limit {})", seconds(limit));
         if let Some(why) = self.blind_clients(name, period, limit) {
             return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));
@@ -224,7 +268,7 @@ impl<'a> Facts<'a> {
 }
 
 /// The most severe of the results for missed deadlines, or a pass.
-fn conclude(name: CheckName, missed: impl Iterator<Item = Check>, passed: String) -> Check {
-    let worst = missed.min_by_key(|check| check.status != CheckStatus::Liveness);
-    worst.unwrap_or_else(|| name.check(CheckStatus::Pass, passed))
+fn conclude(name: CheckName, missed: impl Iterator<Item = TimedCheck>, passed: String) -> TimedCheck {
+    let worst = missed.min_by_key(|timed| timed.check.status != CheckStatus::Liveness);
+    worst.unwrap_or_else(|| name.check(CheckStatus::Pass, passed).into())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use record::{Check, CheckName, CheckStatus};
 
-use super::Facts;
+use super::{Facts, TimedCheck};
 use crate::analysis::seconds;
 use crate::fault::Needs;
 use crate::probes::{Miss, NodeService};
@@ -24,7 +24,7 @@ pub(in crate::verdict) fn extend(
     let probes = &record.probes;
     let missed = miss(scenario, record).and_then(|miss| {
         let facts = Facts::new(scenario, nodes, record, measured)?;
-        Some(judge(&facts, &miss))
+        Some(judge(&facts, &miss).check)
     });
     let has_failed = final_reads
         .as_ref()
@@ -51,7 +51,7 @@ pub(in crate::verdict) fn extend(
 }
 
 /// The probe that has missed its deadline, or that the run has given up.
-fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
+pub(super) fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
     let probes = &record.probes;
     let limit_of = |scenario: &Scenario| {
         record
@@ -119,14 +119,17 @@ pub(in crate::verdict) fn final_write(
     )
 }
 
-fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
+/// The result for a service that a node has not given.
+pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
     let (name, record) = (CheckName::ServesAgain, facts.record);
     let is_damaged = |node: &String| record.errors.damage.covers(node, miss.period.until);
     let damaged = facts.nodes.iter().find(|node| is_damaged(node));
     if miss.is_wrong && damaged.is_none() {
         let node = miss.node.as_deref().unwrap_or("a node");
         let at = seconds(miss.period.until);
-        return name.check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why));
+        return name
+            .check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why))
+            .into();
     }
     let stretches = facts.availability.stretches(Needs::AllNodes).into_iter();
     let mut due = stretches.map(|stretch| stretch.within(miss.period));
@@ -138,9 +141,9 @@ fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
         _ if is_unproven_command(facts, miss) => "its command in the store file may be wrong".to_owned(),
         (Some(due), None) => {
             let what = facts.although(&miss.what(), due, Needs::AllNodes);
-            let mut check = facts.missed(name, due, miss.limit, &what);
-            check.detail += &format!("; the last attempt: {}", miss.why);
-            return check;
+            let mut missed = facts.missed(name, due, miss.limit, &what);
+            missed.check.detail += &format!("; the last attempt: {}", miss.why);
+            return missed;
         }
     };
     let (length, from) = (seconds(miss.period.length()), seconds(miss.period.from));
@@ -149,7 +152,7 @@ fn judge(facts: &Facts<'_>, miss: &Miss) -> Check {
         miss.what(),
         miss.why
     );
-    name.check(CheckStatus::Inconclusive, detail)
+    name.check(CheckStatus::Inconclusive, detail).into()
 }
 
 /// Whether the miss may be one of a transfer that nobody vouches for.
