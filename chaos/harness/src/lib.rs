@@ -24,6 +24,7 @@
 //! * `analysis`: anomalies and their excuses, recovery times and situations; `verdict` combines them with the results of the [`checker`].
 //!   It judges the record of a run, which it also writes to the run folder and reads back.
 //! * [`runner`]: one run from start to verdict. It only observes, heals all faults and leaves no processes behind.
+//! * `panics`: makes a panic of any thread or task the error of its run.
 //! * `doctor`: checks a store file against its store, step by step and before the load of every run.
 //! * [`sim`]: the same scenario on the server's own code in one thread, deterministic for each seed.
 //! * [`suite`]: results over many runs; [`symptom`]: whether two runs failed in the same way; [`shrink`]: the
@@ -54,6 +55,7 @@ mod locks;
 pub mod monitor;
 pub mod mutants;
 mod node;
+mod panics;
 mod probes;
 pub mod proxy;
 pub mod runner;

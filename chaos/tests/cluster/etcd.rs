@@ -117,3 +117,26 @@ fn paused_members_do_not_outlive_a_killed_run() {
     child.wait().unwrap();
     scratch.wait_until_gone();
 }
+
+#[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn a_store_file_with_the_client_of_etcd_needs_no_observer() {
+    let scratch = Scratch::new();
+    let store = "name: short
+ports: [api, peer]
+node:
+  command: [etcd, --data-dir, '{data}', --listen-client-urls, 'http://{api}', --advertise-client-urls, 'http://{api}',
+    --listen-peer-urls, 'http://{peer}', --initial-advertise-peer-urls, 'http://{peer}', --initial-cluster, 'default=http://{peer}']
+client: { builtin: etcd }
+";
+    std::fs::write(scratch.folder.path().join("short.yaml"), store).unwrap();
+    let file = scenario(
+        &scratch,
+        "duration: 5s\nworkload: { rate: 100/s }\ncluster: { nodes: 1, target: short.yaml }\n",
+    );
+    let output = scratch.run(&file, &[]);
+    scratch.assert_passed(
+        output.status.code(),
+        &(text(&output.stdout) + &text(&output.stderr)),
+    );
+}

@@ -45,6 +45,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use reports::record::Outcome;
 use reports::with_causes;
 
+use crate::panics;
 use crate::scenario::Scenario;
 
 const ABOUT: &str = "\
@@ -192,7 +193,25 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    stores::arguments::main(|cli: Cli| dispatch(cli.command))
+    stores::arguments::main(|cli: Cli| match cli.command {
+        // The panic of a node is a finding about the store, and keeps its exit code.
+        node @ Command::Node(_) => dispatch(node),
+        command => dispatch_watched(command),
+    })
+}
+
+/// Runs a command, which fails if any thread or task panics. Like other errors, that hides no violation.
+fn dispatch_watched(command: Command) -> ExitCode {
+    panics::watch_process();
+    let failed = ExitCode::from(EXIT_FAILED);
+    let code = panics::catch(|| dispatch(command)).unwrap_or(failed);
+    let Some(panic) = panics::first() else {
+        return code;
+    };
+    say!("{panic}");
+    let violations =
+        [Outcome::Violation, Outcome::Liveness].map(|outcome| ExitCode::from(outcome.exit_code()));
+    if violations.contains(&code) { code } else { failed }
 }
 
 fn helper_exit_code(result: std::io::Result<()>) -> ExitCode {
@@ -332,7 +351,7 @@ fn node_command() -> std::io::Result<Vec<String>> {
     ])
 }
 
-/// Turns true at the first SIGINT, SIGTERM or SIGHUP. A second signal exits this process at once, and its nodes exit
+/// Turns true at the first SIGINT, SIGTERM or SIGHUP, or at a panic. A second signal exits this process at once, and its nodes exit
 /// with it.
 fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
     watch_for_interrupt_with("healing faults and writing a partial report")
@@ -341,5 +360,5 @@ fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> 
 /// Like `watch_for_interrupt`. `doing` tells the user what the command does after the signal.
 fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
     let message = format!("interrupted: {doing}; interrupt again to quit now");
-    watch_for_stop(Copies::All, message, || {})
+    watch_for_stop(Copies::All, message, || {}).map(panics::or_interrupt)
 }

@@ -51,6 +51,7 @@ impl ClientCrate {
         let client = self.client.take().unwrap_or_else(|| Client::new(self.server));
         let (sender, receiver) = mpsc::channel();
         std::thread::spawn(move || {
+            crate::panics::ignore_this_thread();
             // After the timeout, nobody waits for the result.
             let _ = sender.send(catch_unwind(AssertUnwindSafe(|| (job(&client), client))));
         });

@@ -8,6 +8,7 @@ use reports::record::RecordError;
 
 use crate::cluster::ClusterError;
 use crate::doctor::Finding;
+use crate::panics::Panic;
 use crate::proxy::ProxyError;
 use crate::scenario::Refusal;
 
@@ -60,6 +61,8 @@ pub(crate) enum Failure {
     FailoverTime(String),
     #[error("nothing was done to the cluster: {0}")]
     Quota(String),
+    #[error(transparent)]
+    Panicked(#[from] Panic),
     #[error("no fault was injected")]
     Aborted,
     #[error("interrupted before the load started")]
@@ -78,6 +81,15 @@ impl Failure {
                 first: Box::new(self),
                 others: others.join("\nalso: "),
             }
+        }
+    }
+
+    /// This failure in a run that had a panic, which is then the likely cause.
+    pub(super) fn after(self, panic: Panic) -> Failure {
+        match self {
+            Failure::Interrupted | Failure::Panicked(_) => panic.into(),
+            Failure::WithOthers { first, others } => first.after(panic).with_others(vec![others]),
+            other => Failure::from(panic).with_others(vec![reports::with_causes(&other)]),
         }
     }
 

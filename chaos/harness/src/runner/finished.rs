@@ -10,6 +10,7 @@ use reports::{JudgedRun, with_causes};
 use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
+use crate::panics;
 use crate::verdict::folder::{Unfinished, write_record};
 use crate::verdict::{self, CheckOptions, Exploration, Judgement, RunRecord};
 
@@ -46,7 +47,12 @@ impl Finished {
                 record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
                 record.is_external = manifest.is_external();
                 results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
-                let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
+                let judged =
+                    panics::catch(|| verdict::judge(run.scenario, &mut record, &CheckOptions::default()));
+                let judgement = judged.unwrap_or_else(|panic| {
+                    let (interrupted, error) = (false, panic.to_string());
+                    Unfinished { interrupted, error }.judgement()
+                });
                 // Only the page needs the periods, so the verdict stands without them.
                 if let Err(error) =
                     verdict::finding_periods(run.scenario, &mut record, &judgement).write(folder)

@@ -19,6 +19,7 @@ use super::{NODES, Run, RunEvent, adapter, hosts, log_times, store_record};
 use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
 use crate::node::LogWatch;
+use crate::panics::catch_async;
 use crate::proxy::FaultProxy;
 use crate::scenario::Reads;
 use crate::testbed::{Processes, Service, Testbed};
@@ -42,7 +43,7 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
         .is_none()
         .then(|| LogWatch::start(&run.folder.file(NODES)))
         .flatten();
-    let mut result = start_and_drive(run, hosts.clone(), manifest).await;
+    let mut result = catch_async(start_and_drive(run, hosts.clone(), manifest)).await;
     if let Some(clock) = result.as_ref().ok().and_then(|record| record.errors.clock) {
         log_times::write(run.folder, clock, logs.as_ref(), hosts.as_deref()).await;
     }
@@ -120,10 +121,19 @@ async fn start_and_drive(
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);
     let tell = |what| (run.on_event)(RunEvent::Host { what });
-    let (result, left) = match take_over(run, &mut testbed, &keys).await {
+    let (result, left) = match catch_async(take_over(run, &mut testbed, &keys)).await {
         Ok(quota) => {
             let meter = quota.as_ref().map(QuotaGuard::meter);
-            let result = drive(run, &mut testbed, began.elapsed(), &keys, ports, proxy_api, meter).await;
+            let result = catch_async(drive(
+                run,
+                &mut testbed,
+                began.elapsed(),
+                &keys,
+                ports,
+                proxy_api,
+                meter,
+            ))
+            .await;
             quota.iter().for_each(QuotaGuard::disarm);
             // First, because a fault that was cut short may have left too few nodes to delete anything.
             testbed.release_nodes().await;

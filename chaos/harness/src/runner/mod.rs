@@ -1,6 +1,6 @@
 //! One run: start a cluster, load it, inject faults, heal them, check the results, and clean up.
 //!
-//! Whatever goes wrong (a fault that cannot be injected, a node that crashes, an interrupt), the run heals its
+//! Whatever goes wrong (a fault that cannot be injected, a node that crashes, an interrupt, a panic), the run heals its
 //! faults, ends every process it started, and writes its record. A run only observes: its record is on disk before `verdict` judges it.
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
@@ -42,6 +42,7 @@ use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::failure::Failure;
+use crate::panics::{self, catch_async};
 use crate::scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
@@ -158,6 +159,11 @@ impl Run<'_> {
     /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
     fn finish(self, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
         crate::cluster::mask_files(&self.folder.file(NODES));
+        let ended = match (ended, panics::first()) {
+            (Ok(record), panic) => Ok(RunRecord { panic, ..record }),
+            (Err(failure), Some(panic)) => Err(failure.after(panic)),
+            (failed, None) => failed,
+        };
         let result = Finished::judge(&self.with_measured_time(), manifest, ended);
         let has_passed = result
             .as_ref()
@@ -254,9 +260,8 @@ pub async fn run(
     };
     let ended = match (refusal, options.engine) {
         (Some(refusal), _) => Err(Failure::Refused(Box::new(refusal))),
-        // Boxed, because the compiler limits how deep futures may be nested.
-        (None, Engine::Process) => Box::pin(live::run(&run, &mut manifest)).await,
-        (None, Engine::Sim) => simulator::run(&run, &mut manifest).await,
+        (None, Engine::Process) => catch_async(live::run(&run, &mut manifest)).await,
+        (None, Engine::Sim) => catch_async(simulator::run(&run, &mut manifest)).await,
     };
     run.finish(manifest, ended)
 }

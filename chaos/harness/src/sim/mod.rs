@@ -169,6 +169,7 @@ pub(crate) async fn explore(scenario: &Scenario, seed: u64, keep_going: bool) ->
 
 /// Simulates and judges a scenario, and also returns it as it ran.
 fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRecord, Summary, Verdict) {
+    crate::panics::planted();
     let ran = as_simulated(scenario, seed);
     let scenario = &ran;
     let (mut record, summary) = Run::new(
@@ -191,6 +192,7 @@ pub(crate) fn simulate_and_record(
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
 ) -> Result<RunRecord, RecordError> {
+    crate::panics::planted();
     let run = Run::new(scenario, seed, stops, Some(interrupt));
     let simulation = &run.testbed.simulation;
     for node in 0..simulation.node_count() {

@@ -147,6 +147,10 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
     if record.incomplete.is_none() {
         explain(scenario, record, &notes, &mut judgement);
     }
+    if let Some(panic) = &record.panic {
+        // The task may have been a proxy or a client, so the store is not blamed for an outage.
+        judgement.report_errors(&[panic.to_string()], true);
+    }
     judgement.name_evidence(level);
     judgement.lead_with_loss();
     judgement
@@ -329,7 +333,7 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
     judgement.report_errors(&errors.outage_errors, errors.explain_outage());
     judgement.report_errors(&errors.tool_errors, false);
     let verdict = &mut judgement.verdict;
-    if verdict.outcome < Outcome::Error && record.interrupted {
+    if verdict.outcome < Outcome::Error && record.interrupted && record.panic.is_none() {
         verdict.outcome = Outcome::Interrupted;
         verdict.reason =
             "interrupted; all faults were healed, and no violation was found until then".to_owned();

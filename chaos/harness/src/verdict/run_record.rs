@@ -21,6 +21,7 @@ use crate::analysis::Period;
 use crate::fault::episode::Series;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::locks::LockOperation;
+use crate::panics::Panic;
 use crate::scenario::Scenario;
 use crate::store::Settings;
 use crate::testbed::{Deviation, RunErrors, Stall};
@@ -89,6 +90,8 @@ pub(crate) struct RunRecord {
     /// Corruption that a node read without reporting it, one sentence each.
     pub(crate) unreported_damage: Vec<String>,
     pub(crate) interrupted: bool,
+    /// The first panic of a thread or task of the suite.
+    pub(crate) panic: Option<Panic>,
     /// Periods in which the test machine itself, or one with nodes, stalled.
     pub(crate) stalls: Vec<Stall>,
     /// The violation that stopped the run early.

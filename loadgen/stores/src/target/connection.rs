@@ -144,8 +144,13 @@ impl NodeConnection {
         self.carrier.as_ref()?.last_exchange()
     }
 
-    /// The undecoded answer to [`Request::Status`], of a store that does not speak gRPC.
+    /// The undecoded answer to [`Request::Status`], or to the probe of a store that speaks gRPC.
     pub(crate) async fn status_body(&self, limit: Duration) -> Result<Vec<u8>, CallError> {
+        if self.is_grpc {
+            let encode = |body: &mut Vec<u8>| self.target.encode_probe(body);
+            let answer = self.wire.call(self.target.probe(), Some(limit), encode);
+            return answer.await.map(|answer| answer.body().to_vec());
+        }
         Ok(self.request(Request::Status, limit).await?.body().to_vec())
     }
 
@@ -158,11 +163,6 @@ impl NodeConnection {
     #[doc(hidden)]
     pub async fn survey(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), CallError> {
         let ask = async {
-            if self.is_grpc {
-                let encode = |body: &mut Vec<u8>| self.target.encode_probe(body);
-                let answer = self.wire.call(self.target.probe(), Some(limit), encode);
-                return answer.await.map(|answer| answer.body().to_vec());
-            }
             let mut status = self.status_body(limit).await?;
             if let Some(connection) = &self.more_status
                 && let Ok(more) = connection.request(Request::Status).await

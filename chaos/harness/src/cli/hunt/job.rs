@@ -1,7 +1,6 @@
 //! One job of a hunt: run after run, and the shrinking of what they find.
 
 use std::error::Error;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -15,6 +14,7 @@ use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
 use super::Hunter;
 use super::directory::{RUNS, SHRUNK};
 use super::ledger::{Ended, Entry, Search, headline};
+use crate::panics;
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
@@ -50,9 +50,8 @@ impl Hunter<'_> {
     pub(super) fn work(&self) {
         let run = || super::super::runtime()?.block_on(self.run_all());
         // A panic in a run must not lose the report of what the hunt has found so far.
-        let result = catch_unwind(AssertUnwindSafe(run));
-        if let Err(error) = result.unwrap_or_else(|_| Err("internal error: a run panicked; see above".into()))
-        {
+        let result = panics::catch(run).and_then(|result| panics::first().map_or(Ok(result), Err));
+        if let Err(error) = result.unwrap_or_else(|panic| Err(panic.into())) {
             self.fail(&*error);
         }
     }

@@ -462,6 +462,7 @@ impl Driver<'_> {
             .with_episodes(scenario.episode_plan(seed));
         faults.pacer = pacer.cloned();
         let report = |told: FaultProgress| {
+            crate::panics::planted();
             self.online.note_fault();
             on_event(RunEvent::Fault {
                 at: told.at,
