@@ -18,6 +18,7 @@ mod kubernetes_answers;
 mod latency;
 mod memory;
 mod mutants;
+mod packed;
 mod panics;
 mod place_refusals;
 mod previews;

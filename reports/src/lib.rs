@@ -15,6 +15,7 @@
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
 //! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
 
+mod archive;
 pub mod cli;
 mod colour;
 pub mod compare;
@@ -52,6 +53,7 @@ pub use {formats::hunt_summary, html::render_hunt};
 /// For the other packages of Whitewater; it may change with any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::archive::{is_archive, open_run, private_directory, write_archive};
     pub use crate::cli::compare::page_of_comparison;
     pub use crate::cli::findings::{Finding, FindingKind, findings_between, findings_in};
     pub use crate::cli::results::{ResultArgs, Results, append_markdown, open_output};
@@ -59,7 +61,7 @@ pub mod internal {
     pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
     pub use crate::hunt::verdict::judge as judge_hunt;
     pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
-    pub use crate::periods::{FindingPeriods, PeriodKind};
+    pub use crate::periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
     pub use crate::view::logs::write_timed_logs;
     pub use crate::view::transactions::proof_lines;
     pub use crate::view::{with_evidence, with_periods};

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use record::{Nanos, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 
-const FILE: &str = "finding-periods.json";
+/// The name of the file in a run folder.
+pub const FILE: &str = "finding-periods.json";
 /// The version that is written, and the only one that is read.
 const SCHEMA: u32 = 1;
 

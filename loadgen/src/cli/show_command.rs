@@ -12,7 +12,7 @@ use super::{CommandError, summary};
 pub(super) fn show(args: &ShowArgs) -> Result<u8, CommandError> {
     args.run_in_color(|finished: &FinishedRun, color| {
         let mut lines = summary::details(&finished.run, None);
-        lines.push(format!("  record: {}", finished.folder.path().display()));
+        lines.push(format!("  record: {}", finished.folder.origin().display()));
         let page = finished.folder.file(REPORT_FILE);
         lines.extend(page.is_file().then(|| format!("  page:   {}", page.display())));
         let lines = lines.iter().map(|line| reports::printable(line) + "\n");

@@ -33,7 +33,7 @@ impl CompareArgs {
         let sides = self.sides.read()?;
         let out = self
             .out
-            .unwrap_or_else(|| sides.new[0].folder.file("comparison.html"));
+            .unwrap_or_else(|| sides.new[0].folder.output("comparison.html"));
         let differences = sides.differences();
         let (mut comparison, mut findings) = (None, findings_in(&Vec::from_iter(&sides.new), false));
         if !differences.iter().any(|(_, difference)| difference.blocks) {

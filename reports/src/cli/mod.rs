@@ -22,7 +22,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use edges::output::Destination;
 use edges::say;
-use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, Run, io_error};
+use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, REPORT_FILE, Run, io_error};
 
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
@@ -152,6 +152,7 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     }
     let folder = recorded::open(run)?;
     let run = Run::read(&folder)?;
+    let out = out.or_else(|| folder.is_temporary().then(|| folder.output(REPORT_FILE)));
     let path = match out {
         None => write_report(&folder, &run)?,
         Some(path) => {
@@ -192,7 +193,7 @@ fn index(runs: &Path, criterion: &Path, site: Option<&Path>) -> Result<(), Comma
 fn trace(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let format = named("trace").expect("the format exists");
     let run = FinishedRun::read(recorded::open(run)?, format, &Selection::default())?;
-    let path = out.unwrap_or_else(|| run.folder.file("trace.json"));
+    let path = out.unwrap_or_else(|| run.folder.output("trace.json"));
     let mut file = OutputFile::create(&path).map_err(io_error("write", &path))?;
     // The format flushes the buffer.
     format.write(&run, &mut io::BufWriter::new(&mut file))?;

@@ -109,7 +109,7 @@ impl Sides {
     fn refuse_duplicates(&self) -> Result<(), CommandError> {
         let mut seen = BTreeSet::new();
         for run in self.all() {
-            let path = run.folder.path();
+            let path = run.folder.origin();
             if !seen.insert(path.canonicalize().unwrap_or_else(|_| path.to_owned())) {
                 return Err(CommandError::usage(format!(
                     "{} is given twice; each run may count once",

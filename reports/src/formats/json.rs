@@ -23,7 +23,7 @@ impl Format for Json {
         let anomalies = finished.judged().anomalies;
         let document = json!({
             // Lossy, because JSON strings are Unicode, but file names may not be.
-            "folder": finished.folder.path().to_string_lossy(),
+            "folder": finished.folder.origin().to_string_lossy(),
             "manifest": run.manifest,
             "load": run.load,
             "resources": run.resources,

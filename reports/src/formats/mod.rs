@@ -145,7 +145,7 @@ impl FinishedRun {
     }
 
     fn missing(&self, why: &str) -> FormatError {
-        FormatError::Missing(format!("{}: {why}", self.folder.path().display()))
+        FormatError::Missing(format!("{}: {why}", self.folder.origin().display()))
     }
 }
 

@@ -67,7 +67,7 @@ impl Selection {
     pub(super) fn read(&self, folder: &RunFolder) -> Result<IntervalLog, SelectionError> {
         let path = folder.file(LATENCY_FILE);
         if !path.is_file() {
-            return Err(SelectionError::Absent(folder.path().display().to_string()));
+            return Err(SelectionError::Absent(folder.origin().display().to_string()));
         }
         let unreadable = |error: HlogError| {
             let advice = match error.problem {

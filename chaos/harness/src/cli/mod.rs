@@ -14,6 +14,7 @@ mod mutants;
 mod new;
 mod next_steps;
 mod outputs;
+mod pack;
 mod parallel;
 mod place;
 mod planted;
@@ -105,6 +106,11 @@ enum Command {
     Shrink(shrink::ShrinkArgs),
     /// Judge a recorded run again, or check a saved history.
     Check(check::CheckArgs),
+    /// Pack a run into one small file, for a bug report.
+    ///
+    /// `chaos check` and `reports` read the file as it is. It has the record and the logs, with paths, user names, host names and secrets
+    /// masked, and no data of the nodes.
+    Pack(pack::PackArgs),
     /// Start a cluster, print its endpoints, and keep it running.
     Up(up::UpArgs),
     /// Remove the nodes and proxies that a killed run left behind.
@@ -245,6 +251,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Shrink(arguments) => shrink::main(arguments),
         Command::Up(arguments) => up::main(arguments),
         Command::Check(arguments) => check::main(arguments),
+        Command::Pack(arguments) => pack::main(&arguments),
         Command::List { folder, filter, json } => list::main(folder, filter.as_deref(), json),
         Command::Doctor(arguments) => doctor::main(&arguments),
         Command::New(arguments) => new::main(&arguments),

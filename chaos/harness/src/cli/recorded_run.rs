@@ -119,6 +119,10 @@ impl RecordedRun {
     /// before. `secrets` has what the record leaves out. Returns an error message if the run cannot be repeated.
     pub(super) fn read(path: &Path, on: Option<&Path>, secrets: Secrets<'_>) -> Result<RecordedRun, String> {
         let path = &run_of_find(lasting_path(path));
+        if reports::internal::is_archive(path) {
+            let message = "is a packed run, from which nothing is started; judge it with `chaos check`";
+            return Err(format!("error: {} {message}", path.display()));
+        }
         if path.join(SUITE_FILE).is_file() {
             let message = "is a suite; name the directory of one of its runs";
             return Err(format!("error: {} {message}", path.display()));

@@ -36,6 +36,15 @@ pub enum RecordError {
         /// The given path.
         path: PathBuf,
     },
+    /// An archive is damaged or too large, or has something else than a run.
+    #[doc(hidden)]
+    #[error("{} cannot be read as a packed run: {why}; make it again with `chaos pack`", path.display())]
+    Archive {
+        /// The archive.
+        path: PathBuf,
+        /// What is wrong with it.
+        why: String,
+    },
     /// Written by a newer tool.
     #[error(
         "{} has schema version {found}, but this tool supports only up to {SCHEMA_VERSION}; update `{tool}`{}",

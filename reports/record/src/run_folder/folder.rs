@@ -7,6 +7,7 @@
 use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -57,6 +58,21 @@ const SAME_SECOND_MAX: u32 = 1000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,
+    unpacked: Option<Arc<Unpacked>>,
+}
+
+/// The temporary directory with the files of an archive.
+#[derive(Debug, PartialEq, Eq)]
+struct Unpacked {
+    archive: PathBuf,
+    temporary: PathBuf,
+}
+
+impl Drop for Unpacked {
+    fn drop(&mut self) {
+        // The command has its result, whether or not this succeeds.
+        let _ = fs::remove_dir_all(&self.temporary);
+    }
 }
 
 impl RunFolder {
@@ -68,7 +84,7 @@ impl RunFolder {
         if entries.next().is_some() {
             return Err(RecordError::NotEmpty { path });
         }
-        Ok(RunFolder { path })
+        Ok(RunFolder { path, unpacked: None })
     }
 
     /// Opens the directory of an existing run, which may be incomplete.
@@ -87,7 +103,7 @@ impl RunFolder {
                 RecordError::NotARun { path }
             });
         }
-        let folder = RunFolder { path };
+        let folder = RunFolder { path, unpacked: None };
         // The other files have no version of their own.
         folder.check_schema(MANIFEST_FILE)?;
         Ok(folder)
@@ -96,6 +112,38 @@ impl RunFolder {
     /// Path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Marks this folder as the content of an `archive`. The directory `temporary` is removed with the last clone.
+    #[doc(hidden)]
+    pub fn unpacked_from(self, archive: PathBuf, temporary: PathBuf) -> RunFolder {
+        let unpacked = Some(Arc::new(Unpacked { archive, temporary }));
+        RunFolder { unpacked, ..self }
+    }
+
+    /// Whether the directory is only the temporary content of an archive.
+    #[doc(hidden)]
+    pub fn is_temporary(&self) -> bool {
+        self.unpacked.is_some()
+    }
+
+    /// Where the user has the run: its directory, or its archive.
+    #[doc(hidden)]
+    pub fn origin(&self) -> &Path {
+        self.unpacked
+            .as_ref()
+            .map_or(&self.path, |unpacked| &unpacked.archive)
+    }
+
+    /// The default path of an output: in the directory, or beside the archive.
+    #[doc(hidden)]
+    pub fn output(&self, name: &str) -> PathBuf {
+        match &self.unpacked {
+            Some(unpacked) => unpacked
+                .archive
+                .with_file_name(format!("{}.{name}", self.name().trim_end_matches(".tar.gz"))),
+            None => self.file(name),
+        }
     }
 
     /// Name of the directory.

@@ -15,7 +15,7 @@ mod tests;
 
 /// Opens the run that the argument names.
 pub(super) fn open(given: &Path) -> Result<RunFolder, RecordError> {
-    RunFolder::open(run_path(given))
+    crate::archive::open_run(&run_path(given))
 }
 
 /// Path of the run or suite that an argument names: a path, or else a name in the default directory for runs.

@@ -76,7 +76,7 @@ impl Format for Summary {
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let mut document = finished.judged().summary_json();
         // Lossy, because JSON strings are Unicode, but file names may not be.
-        document["folder"] = json!(finished.folder.path().to_string_lossy());
+        document["folder"] = json!(finished.folder.origin().to_string_lossy());
         Ok(writeln!(out, "{document:#}")?)
     }
 

@@ -58,7 +58,7 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
             selection: select(&folder.path().join(&path), growth, course.as_ref()),
             resolution: growth.map(|growth| growth.resolution),
             timed_path: folder.file(&timed_path).is_file().then(|| timed_path.into()),
-            folder: Some(PathBuf::new()),
+            folder: (!folder.is_temporary()).then(PathBuf::new),
             path,
             node,
         }
@@ -69,7 +69,9 @@ pub(super) fn excerpts(judged: &JudgedRun<'_>, folder: &RunFolder) -> Vec<Excerp
 impl JudgedRun<'_> {
     /// Prepares the links to the logs for a `page` outside the run folder. A stream has no place, and gets no links.
     pub(crate) fn placed_at(mut self, page: Option<&Path>, folder: &RunFolder) -> Self {
-        let way = page.and_then(|page| way_from(page, folder.path()));
+        let way = page
+            .filter(|_| !folder.is_temporary())
+            .and_then(|page| way_from(page, folder.path()));
         for log in &mut self.logs {
             log.folder.clone_from(&way);
         }

@@ -19,6 +19,7 @@ use indicatif::ProgressStyle;
 use record::answers::Answer;
 use record::{Check, CheckName, CheckStatus, Event, Nanos, Observation, RecordError, RunFolder, Verdict};
 use reports::cli::run_path;
+use reports::internal::{is_archive, open_run};
 use reports::with_causes;
 
 use super::evidence::EvidenceArgs;
@@ -31,7 +32,7 @@ use crate::verdict::{Answers, Incomplete, Judgement, limit_history};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
-    /// History file, or - for standard input; or a run: its directory, its name in target/runs, or `latest`.
+    /// History file, or - for standard input; or a run: its directory, its name in target/runs, `latest`, or a file of `chaos pack`.
     ///
     /// The directory may also come from a run of Jepsen or Maelstrom, such as store/latest.
     ///
@@ -133,6 +134,14 @@ fn parse_steps(text: &str) -> Result<usize, String> {
 
 pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let history = run_path(&arguments.history);
+    let unpacked = match is_archive(&history).then(|| open_run(&history)).transpose() {
+        Ok(unpacked) => unpacked,
+        Err(error) if error.is_not_a_run() => return usage_error(format!("error: {}", with_causes(&error))),
+        Err(error) => return super::exit_code(Err(error.into())),
+    };
+    let history = unpacked
+        .as_ref()
+        .map_or(history, |folder| folder.path().to_owned());
     let arguments = &CheckArgs { history, ..arguments };
     let has_facts = arguments.history.join(FACTS_FILE).exists();
     let path = match locate(&arguments.history) {
@@ -145,7 +154,10 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     if path != arguments.history && !path.ends_with("history.jsonl") {
         say!("reading {}", path.display());
     }
-    if let Some(problem) = overwritten_input(arguments, &path) {
+    if let Some(problem) = overwritten_input(
+        arguments,
+        unpacked.as_ref().map_or(&path, |folder| folder.origin()),
+    ) {
         return usage_error(format!("error: {problem}"));
     }
     // A pipe stays open, so that its reader waits for the export.
@@ -158,7 +170,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Err(error) => return usage_error(error),
     };
     let started = Instant::now();
-    let folder = match RunFolder::open(&arguments.history) {
+    let folder = match unpacked.map_or_else(|| RunFolder::open(&arguments.history), Ok) {
         Ok(folder) => Some(folder),
         Err(error) if !arguments.history.is_dir() || matches!(error, RecordError::NotARun { .. }) => None,
         Err(error) => return usage_error(format!("error: {}", with_causes(&error))),

@@ -26,7 +26,7 @@ pub(super) fn check(
 ) -> ExitCode {
     let history = match history_for_flags(arguments, &saved) {
         Ok(history) => history,
-        Err(problem) => return usage_error(format!("error: {}: {problem}", folder.path().display())),
+        Err(problem) => return usage_error(format!("error: {}: {problem}", folder.origin().display())),
     };
     let read = started.elapsed();
     let judgement = saved.judge(&CheckOptions {

@@ -38,9 +38,12 @@ pub(crate) const RECORD_FILES: [&str; 10] = [
 /// The version of `facts.json`. A new field with a default needs no new one.
 const FORMAT: u32 = 1;
 
-/// Reads a run folder and judges it as its run did. That needs nothing outside the folder, and starts no program.
+/// Reads a run folder or a packed run, and judges it as its run did. That needs nothing outside the folder, and starts no program.
 pub(crate) fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
-    Ok(SavedRun::read(&RunFolder::open(path)?, Terms::default())?.judge(&CheckOptions::default()))
+    Ok(
+        SavedRun::read(&reports::internal::open_run(path)?, Terms::default())?
+            .judge(&CheckOptions::default()),
+    )
 }
 
 /// The verdict that this build gives the record in a run folder, or the message why it cannot be read. It is for other packages.

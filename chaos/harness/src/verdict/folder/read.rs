@@ -97,7 +97,7 @@ impl SavedRun {
         if has_facts && cut_files.is_empty() {
             set_deadlines(&mut scenario, &record, &named, terms)?;
         } else if terms.has_deadline() {
-            return Err(FolderError::NoFacts(folder.path().to_owned()));
+            return Err(FolderError::NoFacts(folder.origin().to_owned()));
         } else {
             record.incomplete = Some(Incomplete {
                 effects: folder.read_effects()?,
