@@ -211,7 +211,10 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 
 /// The problem if an output would replace the `history`, or another file of its record.
 fn overwritten_input(arguments: &CheckArgs, history: &Path) -> Option<String> {
-    let of_run = RECORD_FILES.map(|name| ("a file of the run", arguments.history.join(name)));
+    let of_run = RECORD_FILES
+        .into_iter()
+        .chain([record::VERDICT_FILE])
+        .map(|name| ("a file of the run", arguments.history.join(name)));
     let mut inputs = [("the history", history.to_owned())].into_iter().chain(of_run);
     inputs.find_map(|(what, input)| {
         let mut outputs = [("--export", &arguments.export), ("--report", &arguments.report)].into_iter();

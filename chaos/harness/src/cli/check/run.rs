@@ -14,7 +14,7 @@ use super::super::{print_stdout, usage_error};
 use super::transactions::NO_TRANSACTIONS;
 use super::{CheckArgs, data_type, exit_code, format_verdict, json, times, write_export, write_report};
 use crate::verdict::folder::SavedRun;
-use crate::verdict::{CheckOptions, Judgement, finding_periods};
+use crate::verdict::{CheckOptions, Judgement, finding_periods, limit_history};
 
 /// Has a run judged, whose reading began at `started`, and shows the verdict.
 pub(super) fn check(
@@ -70,11 +70,17 @@ fn history_for_flags(arguments: &CheckArgs, saved: &SavedRun) -> Result<Option<H
     if arguments.isolation.is_some() && saved.scenario.workload.transactions.is_none() {
         return Err(NO_TRANSACTIONS.to_owned());
     }
-    if arguments.model.is_none() && arguments.export.is_none() {
+    if arguments.model.is_none() && arguments.initial.is_none() && arguments.export.is_none() {
         return Ok(None);
     }
-    let history = History::new(&saved.record.events).map_err(|error| format!("invalid history: {error}"))?;
+    let mut history =
+        History::new(&saved.record.events).map_err(|error| format!("invalid history: {error}"))?;
     data_type(arguments, &history)?;
+    limit_history(
+        &mut history,
+        &arguments.history_options(),
+        saved.scenario.demands.evidence(),
+    );
     Ok(Some(history))
 }
 

@@ -9,7 +9,7 @@ use record::answers::ANSWERS_FILE;
 use record::transaction::TRANSACTIONS_FILE;
 use record::{
     CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError,
-    RunFolder, RunKind, TIMELINE_FILE, Verdict,
+    RunFolder, RunKind, TIMELINE_FILE, VERDICT_FILE, Verdict,
 };
 use serde::Deserialize;
 
@@ -20,6 +20,8 @@ use crate::scenario::{Demands, NamedChecks, Scenario, ScenarioError};
 use crate::syntax::{Span, Within};
 use crate::transactions::Transaction;
 use crate::verdict::{CheckOptions, Incomplete, Judgement, RunRecord, judge};
+
+const VERSIONS_WITHOUT_FACTS: [&str; 2] = ["0.1.0", "0.2.0"];
 
 /// Why a run folder cannot be judged.
 #[derive(Debug, thiserror::Error)]
@@ -72,9 +74,18 @@ pub(crate) struct SavedRun {
 
 impl SavedRun {
     pub(crate) fn read(folder: &RunFolder, terms: Terms) -> Result<SavedRun, FolderError> {
-        let facts = read_facts(folder)?;
+        let facts = match read_facts(folder) {
+            Err(FolderError::Record(error)) if is_truncated(&error) => None,
+            facts => facts?,
+        };
         let (mut scenario, named) = Scenario::of_run(folder)?;
         let manifest = folder.read_manifest()?;
+        // A run writes its facts before its verdict.
+        let has_lost_facts = facts.is_none()
+            && folder.file(VERDICT_FILE).exists()
+            && manifest
+                .as_ref()
+                .is_some_and(|run| !VERSIONS_WITHOUT_FACTS.contains(&run.tool_version.as_str()));
         let mut demands = terms.demands(manifest.as_ref());
         // Earlier releases wrote every default into the scenario, so a check that it names is no demand there.
         if facts.is_some() {
@@ -92,6 +103,7 @@ impl SavedRun {
             .filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
         cut_files.extend(short.map(|(file, _)| file));
         cut_files.extend((has_facts && record.windows.len() != record.plan.len()).then_some(TIMELINE_FILE));
+        cut_files.extend(has_lost_facts.then_some(FACTS_FILE));
         cut_files.sort_unstable();
         cut_files.dedup();
         if has_facts && cut_files.is_empty() {
@@ -100,7 +112,11 @@ impl SavedRun {
             return Err(FolderError::NoFacts(folder.origin().to_owned()));
         } else {
             record.incomplete = Some(Incomplete {
-                effects: folder.read_effects()?,
+                effects: if record.windows.is_empty() {
+                    Vec::new()
+                } else {
+                    folder.read_effects()?
+                },
                 unfounded: unfounded(&record, &cut_files),
                 cut_files,
                 ..Incomplete::of(folder)?
@@ -147,6 +163,10 @@ impl Incomplete {
     }
 }
 
+fn is_truncated(error: &RecordError) -> bool {
+    matches!(error, RecordError::Malformed { source, .. } if source.is_eof())
+}
+
 fn read_facts(folder: &RunFolder) -> Result<Option<Facts<RunRecord>>, FolderError> {
     #[derive(Deserialize)]
     struct Header {
@@ -183,7 +203,7 @@ fn from_manifest(scenario: &Scenario, manifest: Option<&Manifest>) -> RunRecord 
     record
 }
 
-/// Adds the histories and the timeline to a record. Returns the histories that are missing or end in the middle of a line.
+/// Adds the histories and the timeline to a record. Returns the files that are missing or truncated.
 fn read_other_files(
     folder: &RunFolder,
     scenario: &Scenario,
@@ -200,7 +220,12 @@ fn read_other_files(
     record.answers = folder.read_answers()?;
     record.locks = crate::locks::read_history(folder)?;
     let transactions = folder.read_transactions()?;
+    let timeline = match folder.read_timeline() {
+        Err(RecordError::Malformed { .. }) => None,
+        timeline => Some((timeline?.unwrap_or_default(), folder.read_episodes()?)),
+    };
     let cut = [
+        (TIMELINE_FILE, timeline.is_none()),
         (HISTORY_FILE, is_cut),
         (
             LOCKS_FILE,
@@ -213,10 +238,10 @@ fn read_other_files(
         ),
     ];
     record.transactions = Transaction::all(transactions.map(|lines| lines.events).unwrap_or_default());
-    let timeline = folder.read_timeline()?.unwrap_or_default();
+    let (timeline, episodes) = timeline.unwrap_or_default();
     (record.windows, record.samples) = (timeline.faults, timeline.samples);
     (record.final_reads_from, record.halt) = (timeline.final_reads_from, timeline.halt);
-    record.episodes = folder.read_episodes()?;
+    record.episodes = episodes;
     Ok(cut
         .into_iter()
         .filter_map(|(file, is_cut)| is_cut.then_some(file))

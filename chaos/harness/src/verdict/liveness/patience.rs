@@ -30,7 +30,8 @@ pub(super) fn doubt_passes(
     };
     for missed in every_check(&own).into_iter().filter(is_missed) {
         let place = checks.iter().position(|check| check.name == missed.name);
-        if place.is_some_and(|place| checks[place].status != CheckStatus::Pass)
+        if place
+            .is_some_and(|place| !matches!(checks[place].status, CheckStatus::Pass | CheckStatus::Skipped))
             || !facts_of(&ran).is_some_and(|own| was_given_up(own, &missed))
         {
             continue;
@@ -56,6 +57,10 @@ pub(super) fn doubt_passes(
 fn was_given_up(own: Facts<'_>, missed: &Check) -> bool {
     if missed.name == CheckName::RequestsFinish {
         return own.record.requests.iter().any(|request| !request.is_done);
+    }
+    let mut waits = own.record.episodes.waits.iter().skip(1);
+    if missed.name == CheckName::CatchesUp && waits.any(|wait| !wait.has_ended) {
+        return true;
     }
     let is_missed_by = |facts: &Facts<'_>| {
         every_check(facts)
