@@ -65,9 +65,12 @@ fn a_packed_run_has_nothing_of_its_machine() {
     let scratch = Scratch::new();
     let home = scratch.folder.path().join("private plans");
     fs::create_dir(&home).unwrap();
-    let script = "echo \"marker: $USER on host=$(uname -n); in $0 and /home/bob/lab/file with $DB_PASSWORD\"; echo stored > \"$1/rows\"; exit 3";
+    let script = "echo \"marker: $USER on host=$(uname -n); in $0, /dev/shm/bob/a and /home/bob/lab/file with $DB_PASSWORD\"; \
+        echo stored > \"$1/rows\"; exit 3";
     fs::write(home.join("dies"), script).unwrap();
-    let store = "name: mine\nports: [api]\nclient: { builtin: redis }\nnode:\n  command: [sh, '{here}/dies', '{data}', '{api}']\n  env:\n    DB_PASSWORD: SeCrEt99\n";
+    let store = "name: mine\nports: [api]\nclient: { builtin: redis }\n\
+        node:\n  command: [sh, '{here}/dies', '{data}', '{api}']\n  env:\n    DB_PASSWORD: SeCrEt99\n\
+        settings: { cookie: '' }\nsetup: { command: [echo, a], keep: { cookie: {} } }\n";
     fs::write(home.join("mine.yaml"), store).unwrap();
     scratch.write("name: a\nduration: 5s\ncluster: { nodes: 1, target: private plans/mine.yaml }\n");
     assert!(run(&scratch, "run scenario.yaml --out run", 5).contains("annabel"));

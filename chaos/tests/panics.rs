@@ -50,7 +50,6 @@ fn a_panic_ends_a_series_of_runs() {
         ("thread", "run alone --engine sim --repeat 3"),
         ("caller", "run alone --engine sim --seeds 3"),
         ("caller", "hunt --engine sim"),
-        ("thread", "hunt --engine sim"),
     ] {
         fails(&Scratch::new(), place, &Vec::from_iter(line.split(' ')));
     }

@@ -53,7 +53,9 @@ impl ExportArgs {
             }
             return self.write(|out| hunt::write(self.format, &hunt, &folder, out));
         }
-        if let Some(suite) = Suite::read(&folder)? {
+        if !crate::archive::is_archive(&folder)
+            && let Some(suite) = Suite::read(&folder)?
+        {
             return self.write(|out| self.format.write_suite(&suite, out));
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, self.format, &self.selection)?;

@@ -53,7 +53,9 @@ impl ShowArgs {
             hunt::write(format, &hunt, &folder, &mut text)?;
             return Ok(print(&text)?);
         }
-        if let Some(suite) = Suite::read(&folder)? {
+        if !crate::archive::is_archive(&folder)
+            && let Some(suite) = Suite::read(&folder)?
+        {
             format.write_suite(&suite, &mut text)?;
             return Ok(print(&text)?);
         }

@@ -1,7 +1,7 @@
 //! Takes the paths, the names of users and hosts, and the secrets out of the lines of a run's files.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -9,6 +9,7 @@ use std::{env, fs};
 use edges::secrets::{mask_line, mask_yaml_line};
 use nix::unistd::{Uid, User};
 use record::{Manifest, NodeInfo, RunFolder};
+use storefile::StoreFile;
 
 use crate::runner::PLACE_FILE;
 use crate::scenario::{STORE_FILE, Scenario};
@@ -32,6 +33,8 @@ pub(super) struct Mask {
     directories: Vec<String>,
     /// Words with their replacements, the longest first.
     names: Vec<(String, String)>,
+    /// See [`masked_lines`].
+    store_lines: BTreeMap<String, String>,
     /// Whether a name stays if it is a whole value.
     pub(super) keeps_single_words: bool,
 }
@@ -65,13 +68,10 @@ impl Mask {
         let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
         let of_run = Vec::from_iter(nodes.map(|node| node.id.clone()).chain([store.to_string()]));
         let mut names = users_and_hosts(folder, manifest.as_ref());
-        names.extend(
-            store
-                .user_file()
-                .into_iter()
-                .flat_map(|file| file.text.lines())
-                .flat_map(secrets_of_yaml),
-        );
+        let store_lines = store
+            .user_file()
+            .map(|file| masked_lines(file, &mut names))
+            .unwrap_or_default();
         names.retain(|name| {
             let is_local = name
                 .parse()
@@ -91,6 +91,7 @@ impl Mask {
             roots,
             directories,
             names,
+            store_lines,
             keeps_single_words: false,
         })
     }
@@ -100,12 +101,7 @@ impl Mask {
         match Path::new(file).extension().and_then(|ending| ending.to_str()) {
             Some("json" | "jsonl") => self.json(line),
             Some("yaml") if file == STORE_FILE => {
-                // In YAML, a value that begins with `*` is an alias.
-                let masked = mask_yaml_line(line);
-                let letters = line.chars().zip(masked.chars());
-                self.yaml(&String::from_iter(
-                    letters.map(|(plain, masked)| if plain == masked { plain } else { 'x' }),
-                ))
+                self.yaml(self.store_lines.get(line).map_or(line, String::as_str))
             }
             Some("yaml") => self.yaml(line),
             Some("hlog") if !line.starts_with('#') => line.to_owned(),
@@ -196,7 +192,8 @@ impl Mask {
         let known = known.map_or(0, String::len);
         let path = &text[..text[known..].find(is_end).map_or(text.len(), |end| known + end)];
         let (root, _) = path[1..].split_once('/')?;
-        if known <= root.len() + 1 && (continues || !self.roots.contains(root)) {
+        let is_of_machine = self.roots.contains(root) || path.starts_with("/dev/shm/");
+        if known <= root.len() + 1 && (continues || !is_of_machine) {
             return None;
         }
         // The place of a file within the run stays.
@@ -252,13 +249,37 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
     names
 }
 
-fn secrets_of_yaml(line: &str) -> Vec<String> {
-    let masked = mask_yaml_line(line);
-    let letters = line.chars().zip(masked.chars());
-    let secrets = String::from_iter(letters.map(|(plain, masked)| if masked == '*' { plain } else { '\n' }));
-    let secrets = secrets.lines().map(|secret| secret.trim_matches(['"', '\'']));
-    secrets
-        .filter(|secret| secret.len() >= SECRET_BYTES_MIN)
-        .map(str::to_owned)
-        .collect()
+/// The lines of a store file that have secrets, each with its masked form. Adds the secrets to `names`.
+fn masked_lines(file: &StoreFile, names: &mut BTreeSet<String>) -> BTreeMap<String, String> {
+    let mut lines = BTreeMap::new();
+    for line in file.text.lines() {
+        let letters = Vec::from_iter(
+            line.chars()
+                .zip(mask_yaml_line(line).chars().map(|letter| letter == '*')),
+        );
+        let (mut masked, mut end) = (line.to_owned(), 0);
+        for part in letters.chunk_by(|one, next| one.1 == next.1) {
+            let text = String::from_iter(part.iter().map(|(letter, _)| letter));
+            end += text.len();
+            if !part[0].1 || text.trim_matches('*').is_empty() {
+                continue;
+            }
+            let mut tried = masked.clone();
+            // In YAML, a value that begins with `*` is an alias.
+            tried.replace_range(end - text.len()..end, &"x".repeat(text.len()));
+            // A map that the format needs only says where a secret is found, as in `token: { json: id }`.
+            if text.starts_with('{')
+                && StoreFile::parse(&file.path, &file.text.replace(line, &tried)).is_err()
+            {
+                continue;
+            }
+            masked = tried;
+            let secret = text.trim_matches(['"', '\'']);
+            names.extend((secret.len() >= SECRET_BYTES_MIN).then(|| secret.to_owned()));
+        }
+        if masked != line {
+            lines.insert(line.to_owned(), masked);
+        }
+    }
+    lines
 }
