@@ -26,6 +26,7 @@ mod proxy_api;
 mod proxy_conformance;
 mod proxy_embedded;
 mod proxy_remote;
+mod records;
 mod releases;
 #[allow(dead_code, reason = "shared with the tests in `cluster`")]
 mod runs;

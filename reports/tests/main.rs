@@ -13,6 +13,7 @@ mod common;
 mod first_screen;
 mod formats;
 mod hunts;
+mod packed;
 mod page;
 mod record;
 mod several;
