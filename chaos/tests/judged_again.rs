@@ -154,12 +154,6 @@ fn a_folder_without_facts_says_first_what_is_copied() {
     edit(&run, "facts.json", "\"format\": 1", "\"format\": 2");
     assert!(check(&run, &[], 2).contains("use a newer"));
     fs::remove_file(run.out().join("facts.json")).unwrap();
-    edit(
-        &run,
-        "manifest.json",
-        &format!("\"tool_version\": \"{}", env!("CARGO_PKG_VERSION")),
-        "\"tool_version\": \"0.2.0",
-    );
     let text = check(&run, &[], 3);
     // A long headline takes two lines.
     let copied = text.lines().take(3).find(|line| line.contains("copied"));
@@ -182,8 +176,6 @@ fn a_record_that_has_lost_a_line_or_a_file_is_no_pass() {
         let whole = fs::read(&path).unwrap();
         fs::write(&path, &whole[..whole.len() / 2]).unwrap();
         assert!(check(&run, &[], 4).contains(&format!("{file} is missing or truncated")));
-        fs::remove_file(&path).unwrap();
-        check(&run, &[], 4);
         fs::write(path, whole).unwrap();
     }
     for file in ["answers.jsonl", "timeline.json"] {

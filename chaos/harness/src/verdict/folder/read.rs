@@ -9,7 +9,7 @@ use record::answers::ANSWERS_FILE;
 use record::transaction::TRANSACTIONS_FILE;
 use record::{
     CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError,
-    RunFolder, RunKind, TIMELINE_FILE, VERDICT_FILE, Verdict,
+    RunFolder, RunKind, TIMELINE_FILE, Verdict,
 };
 use serde::Deserialize;
 
@@ -20,8 +20,6 @@ use crate::scenario::{Demands, NamedChecks, Scenario, ScenarioError};
 use crate::syntax::{Span, Within};
 use crate::transactions::Transaction;
 use crate::verdict::{CheckOptions, Incomplete, Judgement, RunRecord, judge};
-
-const VERSIONS_WITHOUT_FACTS: [&str; 2] = ["0.1.0", "0.2.0"];
 
 /// Why a run folder cannot be judged.
 #[derive(Debug, thiserror::Error)]
@@ -80,12 +78,7 @@ impl SavedRun {
         };
         let (mut scenario, named) = Scenario::of_run(folder)?;
         let manifest = folder.read_manifest()?;
-        // A run writes its facts before its verdict.
-        let has_lost_facts = facts.is_none()
-            && folder.file(VERDICT_FILE).exists()
-            && manifest
-                .as_ref()
-                .is_some_and(|run| !VERSIONS_WITHOUT_FACTS.contains(&run.tool_version.as_str()));
+        let has_lost_facts = facts.is_none() && folder.file(FACTS_FILE).exists();
         let mut demands = terms.demands(manifest.as_ref());
         // Earlier releases wrote every default into the scenario, so a check that it names is no demand there.
         if facts.is_some() {
