@@ -27,8 +27,17 @@ pub struct JudgedRun<'a> {
 }
 
 /// Adds what only the page of a run needs from its `folder`: the periods of its findings, and excerpts of its logs.
-pub fn with_evidence<'a>(mut judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun<'a> {
-    judged.periods = FindingPeriods::read(folder).unwrap_or_default();
+pub fn with_evidence<'a>(judged: JudgedRun<'a>, folder: &RunFolder) -> JudgedRun<'a> {
+    with_periods(judged, FindingPeriods::read(folder).unwrap_or_default(), folder)
+}
+
+/// Like [`with_evidence`], for another verdict than that in the `folder`.
+pub fn with_periods<'a>(
+    mut judged: JudgedRun<'a>,
+    periods: FindingPeriods,
+    folder: &RunFolder,
+) -> JudgedRun<'a> {
+    judged.periods = periods;
     judged.logs = excerpts(&judged, folder);
     judged
 }

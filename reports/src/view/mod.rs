@@ -26,7 +26,7 @@ pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, beginning, is_number_in_proof, operation_text, operation_text_in,
     proof_rows,
 };
-pub use findings::{JudgedRun, with_evidence};
+pub use findings::{JudgedRun, with_evidence, with_periods};
 pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 

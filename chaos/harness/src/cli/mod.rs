@@ -14,6 +14,7 @@ mod mutants;
 mod new;
 mod next_steps;
 mod outputs;
+mod pack;
 mod parallel;
 mod place;
 mod planted;
@@ -45,6 +46,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use reports::record::Outcome;
 use reports::with_causes;
 
+use crate::panics;
 use crate::scenario::Scenario;
 
 const ABOUT: &str = "\
@@ -102,8 +104,13 @@ enum Command {
     ///
     /// Exit code 4 if the failure does not occur again.
     Shrink(shrink::ShrinkArgs),
-    /// Check a saved history.
+    /// Judge a recorded run again, or check a saved history.
     Check(check::CheckArgs),
+    /// Pack a run into one small file, for a bug report.
+    ///
+    /// `chaos check` and `reports` read the file as it is. It has the record and the logs, with paths, user names, host names and secrets
+    /// masked, and no data of the nodes.
+    Pack(pack::PackArgs),
     /// Start a cluster, print its endpoints, and keep it running.
     Up(up::UpArgs),
     /// Remove the nodes and proxies that a killed run left behind.
@@ -192,7 +199,25 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    stores::arguments::main(|cli: Cli| dispatch(cli.command))
+    stores::arguments::main(|cli: Cli| match cli.command {
+        // The panic of a node is a finding about the store, and keeps its exit code.
+        node @ Command::Node(_) => dispatch(node),
+        command => dispatch_watched(command),
+    })
+}
+
+/// Runs a command, which fails if any thread or task panics. Like other errors, that hides no violation.
+fn dispatch_watched(command: Command) -> ExitCode {
+    panics::watch_process();
+    let failed = ExitCode::from(EXIT_FAILED);
+    let code = panics::catch(|| dispatch(command)).unwrap_or(failed);
+    let Some(panic) = panics::first() else {
+        return code;
+    };
+    say!("{panic}");
+    let violations =
+        [Outcome::Violation, Outcome::Liveness].map(|outcome| ExitCode::from(outcome.exit_code()));
+    if violations.contains(&code) { code } else { failed }
 }
 
 fn helper_exit_code(result: std::io::Result<()>) -> ExitCode {
@@ -226,6 +251,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Shrink(arguments) => shrink::main(arguments),
         Command::Up(arguments) => up::main(arguments),
         Command::Check(arguments) => check::main(arguments),
+        Command::Pack(arguments) => pack::main(&arguments),
         Command::List { folder, filter, json } => list::main(folder, filter.as_deref(), json),
         Command::Doctor(arguments) => doctor::main(&arguments),
         Command::New(arguments) => new::main(&arguments),
@@ -332,7 +358,7 @@ fn node_command() -> std::io::Result<Vec<String>> {
     ])
 }
 
-/// Turns true at the first SIGINT, SIGTERM or SIGHUP. A second signal exits this process at once, and its nodes exit
+/// Turns true at the first SIGINT, SIGTERM or SIGHUP, or at a panic. A second signal exits this process at once, and its nodes exit
 /// with it.
 fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
     watch_for_interrupt_with("healing faults and writing a partial report")
@@ -341,5 +367,5 @@ fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> 
 /// Like `watch_for_interrupt`. `doing` tells the user what the command does after the signal.
 fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
     let message = format!("interrupted: {doing}; interrupt again to quit now");
-    watch_for_stop(Copies::All, message, || {})
+    watch_for_stop(Copies::All, message, || {}).map(panics::or_interrupt)
 }

@@ -1,28 +1,34 @@
 //! The times of findings that no proof has, for the timeline of the page.
 
-use std::cell::LazyCell;
+use std::collections::BTreeMap;
 
 use checker::history::History;
 use record::{AnomalyKind, CheckName, CheckStatus, Nanos};
 use reports::internal::{FindingPeriods, PeriodKind};
 
-use super::{Judgement, Measured, RunRecord, liveness};
+use super::{Judgement, RunRecord, liveness, measure, replicas};
 use crate::scenario::Scenario;
 
 /// Lost writes that were acknowledged at most this far apart belong to one period.
 const LOSS_GAP_MAX: Nanos = 500_000_000;
 
 /// The periods of the checks that have failed.
-pub(super) fn of(
+pub(crate) fn finding_periods(
     scenario: &Scenario,
-    nodes: &[String],
-    record: &RunRecord,
-    measured: &Measured,
+    record: &mut RunRecord,
     judgement: &Judgement,
 ) -> FindingPeriods {
     let mut periods = FindingPeriods::default();
-    let overdue = LazyCell::new(|| liveness::overdue_periods(scenario, nodes, record, measured));
-    for check in &judgement.verdict.checks {
+    let (checks, is_whole) = (&judgement.verdict.checks, record.incomplete.is_none());
+    let overdue = if is_whole && checks.iter().any(|check| check.status == CheckStatus::Liveness) {
+        let guarantees = scenario.guarantees(&record.settings_in_force);
+        let nodes = replicas(&record.nodes, &guarantees, &record.samples);
+        let measured = measure(scenario, &nodes, record);
+        liveness::overdue_periods(scenario, &nodes, record, &measured)
+    } else {
+        BTreeMap::new()
+    };
+    for check in checks {
         let mut add = |kind, from, until| periods.add(&check.name, kind, from, until);
         if check.status == CheckStatus::Liveness
             && let Some(period) = overdue.get(&check.name)
@@ -38,6 +44,8 @@ pub(super) fn of(
                     add(PeriodKind::LostWrites, burst[0], burst[burst.len() - 1]);
                 }
             }
+            // The other checks of an incomplete record are copied, so their times are unknown.
+            _ if !is_whole => {}
             (Some(CheckName::NoCrashes), _) => {
                 for &at in &record.errors.crashes_noticed {
                     add(PeriodKind::Noticed, at, at);
