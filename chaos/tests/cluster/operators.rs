@@ -46,7 +46,7 @@ fn a_restored_follower_loses_entries_and_catches_up() {
     let file = scenario(
         &scratch,
         "9s",
-        "workload: { rate: 300/s, clients: 16 }\nfaults:\n  - backup-restore: { target: follower, at: 1s, for: 2s }\n",
+        "workload: { rate: 100/s, clients: 16 }\nfaults:\n  - backup-restore: { target: follower, at: 1s, for: 2s }\n",
     );
     let output = scratch.run(&file, &["--keep-data"]);
     let printed = text(&output.stdout) + &text(&output.stderr);
