@@ -11,11 +11,11 @@ pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};
 #[doc(hidden)]
 pub mod internal {
     use std::collections::VecDeque;
-    use std::path::PathBuf;
+    use std::path::Path;
     use std::sync::Arc;
 
     use super::Bug;
-    use crate::disk::Disk;
+    pub use crate::disk::volume::Volume;
     pub use crate::evidence::COMMITTED_FILE;
     use crate::evidence::{committed_text, parse_committed};
     use crate::raft::{Committed, Config, Core, Io, IoSeq};
@@ -24,7 +24,6 @@ pub mod internal {
     use crate::run::startup::Startup;
     pub use crate::run::startup::{LOG_DIR, Storage};
     use crate::snapshot::SnapshotDir;
-    use crate::transport::DataDir;
     use crate::wal::{Wal, WalError, WalOptions};
 
     /// What a node writes to the file `committed` at each tick.
@@ -45,16 +44,12 @@ pub mod internal {
 
     /// Starts a node whose data directory is the root of `disk`. `committed` is the content of that file.
     pub fn start(
-        disk: Arc<dyn Disk>,
+        disk: Arc<dyn Volume>,
         committed: Option<&str>,
         options: WalOptions,
         config: Config,
     ) -> Result<(Core, Storage), NodeError> {
-        let home = DataDir {
-            disk,
-            dir: PathBuf::new(),
-        };
-        let startup = Startup::begin(&home)?;
+        let startup = Startup::begin(disk, Path::new(""))?;
         let log = startup.read_log(options)?;
         startup.finish(log, committed.and_then(parse_committed), config)
     }

@@ -18,8 +18,7 @@ use crate::wal::{Corruption, Cut, UnopenedLog, WalError};
 /// Refuses the directory of a restore that has not finished, whatever is in it by now.
 pub(super) fn check_restore_finished(home: &DataDir) -> Result<(), NodeError> {
     if names(home, &home.dir)?.iter().any(|name| name == UNFINISHED_FILE) {
-        Err(refusal(
-            home,
+        Err(refusal(&home.dir,
             "`server restore` has not finished this directory: it was interrupted, or still runs. Nothing was changed. What to \
              do: wait for it, or run the same `server restore` again"
                 .to_owned(),
@@ -51,7 +50,7 @@ pub(super) fn check_nothing_is_lost(
         return Ok(());
     };
     Err(refusal(
-        home,
+        &home.dir,
         format!(
             "{trace}, and the log has no entries, so this node would start without its data. Nothing was changed. What to do: move \
              this directory away, and run `server restore` or copy its result again. If other nodes of a running cluster have the \
@@ -62,7 +61,7 @@ pub(super) fn check_nothing_is_lost(
 
 /// Reports a log that lacks the entry or the term that was `committed` and synced. Only other nodes can give that back.
 pub(super) fn report_dropped_writes(
-    home: &DataDir,
+    dir: &Path,
     committed: Committed,
     log: &UnopenedLog,
     incomplete: Option<&Cut>,
@@ -97,12 +96,12 @@ pub(super) fn report_dropped_writes(
             "What to do: run `server restore` with a backup or, to accept the loss, with this directory"
         };
         return Err(refusal(
-            home,
+            dir,
             format!("{loss}. The log and the snapshots are unchanged. {remedy}"),
         ));
     }
     tracing::error!(
-        dir = %home.dir.display(),
+        dir = %dir.display(),
         { damage_report::FIELD } = %DamageReport::EntriesLost,
         "{loss}. It is not known how much is missing, so this node does not vote until a leader has sent it everything. If the \
          others cannot elect one, stop all nodes and run `server restore` with their directories"
@@ -110,8 +109,8 @@ pub(super) fn report_dropped_writes(
     Ok(())
 }
 
-fn refusal(home: &DataDir, what: String) -> NodeError {
-    let damage = Corruption::of_directory(home.dir.clone(), what);
+fn refusal(dir: &Path, what: String) -> NodeError {
+    let damage = Corruption::of_directory(dir.to_owned(), what);
     NodeError::Log(WalError::Corrupt(Box::new(damage)))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! All three are read and compared before any of them is changed, so a start that is refused for a loss leaves the evidence as it was.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use ctl::causes::causes;
@@ -9,12 +10,11 @@ use ctl::causes::causes;
 use super::NodeError;
 use super::missing_data::report_dropped_writes;
 use crate::damage_report::{self, DamageReport};
-use crate::disk::DiskLock;
+use crate::disk::{DiskLock, Volume};
 use crate::kv::{Store, cluster_id_of, first_unknown};
 use crate::mutants::is_any_planted;
 use crate::raft::{Committed, Config, Core};
 use crate::snapshot::{Found, SnapshotDir, SnapshotError, Stored};
-use crate::transport::DataDir;
 use crate::wal::{RecoveryInfo, UnopenedLog, Wal, WalOptions};
 
 /// The directory of the log, within a data directory.
@@ -22,7 +22,8 @@ pub const LOG_DIR: &str = "wal";
 
 /// A locked data directory whose snapshots have been read.
 pub(crate) struct Startup<'a> {
-    home: &'a DataDir,
+    disk: Arc<dyn Volume>,
+    dir: &'a Path,
     lock: Box<dyn DiskLock>,
     snapshots: SnapshotDir,
     /// The newest intact snapshot.
@@ -53,16 +54,17 @@ pub struct Storage {
 
 impl Startup<'_> {
     /// Locks the directory, and reads the newest snapshot, which the log must reach back to.
-    pub(crate) fn begin(home: &DataDir) -> Result<Startup<'_>, NodeError> {
-        let lock = Wal::lock(&*home.disk, &home.dir.join(LOG_DIR))?;
+    pub(crate) fn begin(disk: Arc<dyn Volume>, dir: &Path) -> Result<Startup<'_>, NodeError> {
+        let lock = Wal::lock(&*disk, &dir.join(LOG_DIR))?;
         let (snapshots, Found { newest, damaged }) =
-            SnapshotDir::open_read_only(Arc::clone(&home.disk), &home.dir.join("snapshots"))?;
+            SnapshotDir::open_read_only(Arc::clone(&disk), &dir.join("snapshots"))?;
         for error in &damaged {
             tracing::error!("a snapshot is damaged: {error}{}", causes(error));
         }
         let (newest, store) = newest.unzip();
         Ok(Startup {
-            home,
+            disk,
+            dir,
             lock,
             snapshots,
             newest,
@@ -73,8 +75,8 @@ impl Startup<'_> {
 
     /// Reads the log, and refuses that of another version.
     pub(crate) fn read_log(&self, options: WalOptions) -> Result<UnopenedLog, NodeError> {
-        let path = self.home.dir.join(LOG_DIR);
-        let log = UnopenedLog::read(Arc::clone(&self.home.disk), &path, options)?;
+        let path = self.dir.join(LOG_DIR);
+        let log = UnopenedLog::read(Arc::clone(&self.disk), &path, options)?;
         match first_unknown(log.entries()) {
             Some(index) => Err(NodeError::UnknownCommand { path, index }),
             None => Ok(log),
@@ -98,7 +100,7 @@ impl Startup<'_> {
         let dropped = committed.filter(|committed| !log.accounts_for(*committed));
         if let Some(committed) = dropped {
             let incomplete = log.note_dropped_writes();
-            report_dropped_writes(self.home, committed, &log, incomplete.as_ref())?;
+            report_dropped_writes(self.dir, committed, &log, incomplete.as_ref())?;
         }
         let (wal, mut recovered, found) = log.open(snapshot.last, self.lock)?;
         self.snapshots.tidy(self.newest.as_ref(), &self.damaged)?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Loaded, SnapshotDir, SnapshotError};
-use crate::disk::{Disk, DiskFile, read_up_to};
+use crate::disk::{Disk, DiskFile, os_volume, read_up_to};
 use crate::raft::Position;
 
 /// An open snapshot file for copying. It stays readable to its end even if a newer snapshot replaces it.
@@ -58,7 +58,7 @@ impl SnapshotDir {
 pub(crate) fn read(disk: Arc<dyn Disk>, path: &Path) -> Result<Loaded, SnapshotError> {
     let dir = PathBuf::new();
     SnapshotDir {
-        disk,
+        disk: os_volume(disk),
         dir,
         readers: Arc::default(),
         lacks_room: Arc::default(),
@@ -74,7 +74,7 @@ pub(crate) fn read_newest(
     let dir = dir.to_owned();
     let mut damaged = Vec::new();
     let newest = SnapshotDir {
-        disk,
+        disk: os_volume(disk),
         dir,
         readers: Arc::default(),
         lacks_room: Arc::default(),

@@ -23,7 +23,7 @@ pub use format::{BadSnapshot, Loaded};
 pub use incoming::{Incoming, IncomingError};
 
 use crate::damage_report::{self, DamageReport};
-use crate::disk::{Disk, DiskFile, read_up_to};
+use crate::disk::{Disk, DiskFile, Volume, os_volume, read_up_to};
 use crate::kv::Frozen;
 use crate::raft::{Index, Position, SnapshotMeta};
 use steps::{Outgoing, STEP_BYTES};
@@ -82,7 +82,7 @@ impl SnapshotError {
 /// The snapshot directory of one node. Clones refer to the same directory.
 #[derive(Clone)]
 pub struct SnapshotDir {
-    disk: Arc<dyn Disk>,
+    disk: Arc<dyn Volume>,
     dir: PathBuf,
     readers: Arc<Readers>,
     /// See [`SnapshotDir::incoming_lacks_room`].
@@ -138,7 +138,7 @@ impl SnapshotDir {
     /// Opens the snapshots in `dir`, which is created if necessary. Removes unfinished and outdated files, and renames
     /// damaged snapshots.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<(SnapshotDir, Found), SnapshotError> {
-        let (snapshot_dir, found) = SnapshotDir::open_read_only(disk, dir)?;
+        let (snapshot_dir, found) = SnapshotDir::open_read_only(os_volume(disk), dir)?;
         snapshot_dir.tidy(found.newest.as_ref().map(|(newest, _)| newest), &found.damaged)?;
         Ok((snapshot_dir, found))
     }
@@ -146,7 +146,7 @@ impl SnapshotDir {
     /// Like [`SnapshotDir::open`], but modifies no files, for use before it is known that this release may write here.
     /// Call [`SnapshotDir::tidy`] later.
     pub(crate) fn open_read_only(
-        disk: Arc<dyn Disk>,
+        disk: Arc<dyn Volume>,
         dir: &Path,
     ) -> Result<(SnapshotDir, Found), SnapshotError> {
         disk.create_dir_all(dir)

@@ -18,7 +18,7 @@ use super::space::Measured;
 use super::spares::release_segment;
 use super::stats::WalStats;
 use super::unopened::UnopenedLog;
-use crate::disk::{Disk, DiskLock, LockError};
+use crate::disk::{Disk, DiskLock, LockError, Volume, os_volume};
 use crate::raft::{HardState, Index, Io, IoSeq, Position, Recovered};
 
 /// A segment that contains a part of the log. The last one is the current one.
@@ -41,7 +41,7 @@ enum Next {
 ///
 /// One frame is written and synced before the next one, so at most one is ever at risk.
 pub struct Wal {
-    disk: Arc<dyn Disk>,
+    disk: Arc<dyn Volume>,
     dir: PathBuf,
     options: WalOptions,
     current: Segment,
@@ -108,12 +108,12 @@ impl Wal {
         snapshot: Position,
         lock: Box<dyn DiskLock>,
     ) -> Result<(Wal, Recovered, RecoveryInfo), WalError> {
-        UnopenedLog::read(disk, dir, options)?.open(snapshot, lock)
+        UnopenedLog::read(os_volume(disk), dir, options)?.open(snapshot, lock)
     }
 
     /// Continues a log whose files are as `scan` describes them.
     pub(super) fn resume(
-        disk: Arc<dyn Disk>,
+        disk: Arc<dyn Volume>,
         dir: &Path,
         options: WalOptions,
         scan: Scan,

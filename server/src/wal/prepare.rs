@@ -17,7 +17,7 @@ use super::segment::{CHUNK_BYTES, Order, Segment, UnfinishedSegment, unfinished_
 use super::space::Measured;
 use super::spares::Spares;
 use super::stats::WalStats;
-use crate::disk::Disk;
+use crate::disk::Volume;
 
 /// Delay before checking a full disk for space again.
 const FULL_DISK_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -52,14 +52,14 @@ pub(super) struct Preparer {
 
 impl Preparer {
     pub(super) fn start(
-        disk: Arc<dyn Disk>,
+        disk: Arc<dyn Volume>,
         dir: PathBuf,
         options: WalOptions,
         stats: Arc<WalStats>,
     ) -> Preparer {
         let (commands, queue) = channel();
         let (finished, done) = channel();
-        let spares = Arc::new(Spares::new(Arc::clone(&disk)));
+        let spares = Arc::new(Spares::new(disk.clone()));
         let work = Worker {
             spares: Arc::clone(&spares),
             disk,
@@ -141,7 +141,7 @@ struct Closed;
 
 /// The state of the thread.
 struct Worker {
-    disk: Arc<dyn Disk>,
+    disk: Arc<dyn Volume>,
     dir: PathBuf,
     options: WalOptions,
     stats: Arc<WalStats>,

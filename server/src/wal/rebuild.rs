@@ -15,12 +15,12 @@ use super::log::HeldSegment;
 use super::options::WalOptions;
 use super::recover::{Rebuild, Scan, read_file};
 use super::segment;
-use crate::disk::Disk;
+use crate::disk::Volume;
 
 pub(super) fn rebuild(
     scan: &mut Scan,
     plan: &Rebuild,
-    disk: &dyn Disk,
+    disk: &dyn Volume,
     dir: &Path,
     options: &WalOptions,
 ) -> Result<(), WalError> {

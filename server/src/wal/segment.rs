@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use super::error::WalError;
 use super::frame::{SECTOR_BYTES, u32_at, u64_at};
 use super::options::WalOptions;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{DiskFile, Volume};
 
 /// The log format that this program writes and reads.
 pub(super) const VERSION: u32 = 2;
@@ -115,7 +115,7 @@ impl Segment {
     /// Creates a segment, complete and durable, with room for a frame of `frame_bytes`. Replaces an existing
     /// one, which must be empty.
     pub(super) fn prepare(
-        disk: &dyn Disk,
+        disk: &dyn Volume,
         dir: &Path,
         order: Order,
         options: &WalOptions,
@@ -133,7 +133,7 @@ impl Segment {
     /// [`Segment::put_in_place`].
     pub(super) fn rebuild(
         &self,
-        disk: &dyn Disk,
+        disk: &dyn Volume,
         unfinished: &Path,
         data: &[u8],
         next: &[u8],
@@ -170,7 +170,7 @@ impl Segment {
     /// Renames a complete segment to its final name, durably, replacing an existing one.
     pub(super) fn put_in_place(
         &self,
-        disk: &dyn Disk,
+        disk: &dyn Volume,
         dir: &Path,
         unfinished: &Path,
     ) -> Result<(), WalError> {
@@ -192,7 +192,7 @@ impl Segment {
 
 /// A segment in preparation, under a temporary name.
 pub(super) struct UnfinishedSegment<'a> {
-    disk: &'a dyn Disk,
+    disk: &'a dyn Volume,
     options: &'a WalOptions,
     path: PathBuf,
     file: Box<dyn DiskFile>,
@@ -204,7 +204,7 @@ pub(super) struct UnfinishedSegment<'a> {
 impl<'a> UnfinishedSegment<'a> {
     /// Creates the file, unless it is `recycled`, makes its name durable, and reserves all its space.
     pub(super) fn begin(
-        disk: &'a dyn Disk,
+        disk: &'a dyn Volume,
         path: PathBuf,
         recycled: Option<Box<dyn DiskFile>>,
         order: Order,
@@ -312,7 +312,7 @@ impl<'a> UnfinishedSegment<'a> {
 }
 
 /// Makes the names of new segments durable.
-fn sync_names(disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
+fn sync_names(disk: &dyn Volume, dir: &Path) -> std::io::Result<()> {
     if held_out!(H05) {
         return Ok(());
     }
@@ -321,7 +321,7 @@ fn sync_names(disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
 
 /// Creates a segment that reads as zeros.
 fn zero_filled<'a>(
-    disk: &'a dyn Disk,
+    disk: &'a dyn Volume,
     path: &Path,
     segment_bytes: u64,
     order: Order,
