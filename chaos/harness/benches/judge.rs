@@ -27,7 +27,10 @@ fn record(minutes: u32, folder: &Path) {
         keep_data: false,
         keep_going: false,
     };
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime starts");
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .expect("a runtime starts");
     let (_interrupter, interrupt) = tokio::sync::watch::channel(false);
     let executed = runtime.block_on(run(None, &scenario, &options, interrupt, &|_| {}));
     let verdict = executed.verdict().expect("the run is recorded");
