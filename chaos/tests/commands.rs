@@ -61,6 +61,7 @@ fn every_command_and_flag_copes() {
             "hunt --junit",
             "hunt --summary",
             "check --export",
+            "check --report",
             "pack --out",
             "mutants --table",
         ],

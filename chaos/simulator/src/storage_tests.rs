@@ -296,10 +296,10 @@ fn torn_writes_of_large_frames_are_not_taken_for_dropped_ones() {
 #[test]
 fn a_log_leaves_room_for_the_snapshot_that_frees_it() {
     with_seeds(8, |seed| {
-        // The data takes a third of the disk.
+        // The data takes a third of the larger disk, and just fits the smaller one.
         let plan = Plan {
             nodes: [1, 3][seed as usize % 2],
-            segments: 19,
+            segments: [19, 15][seed as usize / 4 % 2],
             value_bytes: 16_000,
             rate: 2000,
             duration: Duration::from_secs(2),

@@ -27,6 +27,8 @@ pub(super) struct DiskSpace {
     pub(super) is_full: bool,
     /// The leader's snapshot does not fit beside the log.
     pub(super) incoming_lacks_room: bool,
+    /// The segments that the log may have until the next tick.
+    pub(super) segments_allowed: u64,
     /// The space for the log and the snapshots, used or free.
     capacity_bytes: Option<u64>,
     /// The size of the newest snapshot.
@@ -79,7 +81,8 @@ impl DiskSpace {
     /// The most segments that leave room for a snapshot of `state_bytes`, and take no more than `limit`.
     pub(super) fn segments_max(&self, state_bytes: u64, limit: u64) -> u64 {
         let segment_bytes = self.log.segment_bytes.max(1);
-        let needed = self.snapshot_bytes + state_bytes;
+        // A snapshot need not release a segment, and the one after it must fit too.
+        let needed = self.snapshot_bytes.max(state_bytes) + state_bytes;
         let left = self
             .capacity_bytes
             .map_or(u64::MAX, |capacity| capacity.saturating_sub(needed));
@@ -90,16 +93,15 @@ impl DiskSpace {
 
     /// By how much a state of `state_bytes` may grow, so that its snapshot fits now, and later beside another one of its size.
     pub(super) fn growth_max(&self, state_bytes: u64) -> Option<u64> {
-        let for_two = self
-            .capacity_bytes?
-            .saturating_sub(SEGMENTS_MIN * self.log.segment_bytes);
+        let log_bytes = self
+            .segments()
+            .max(self.segments_allowed)
+            .saturating_mul(self.log.segment_bytes);
+        let for_two = self.capacity_bytes?.saturating_sub(log_bytes);
         // The margin is for the small files of a node, and for the headers in a snapshot.
         let margin = self.log.segment_bytes / 32;
-        Some(
-            self.snapshot_room()?
-                .min(for_two / 2)
-                .saturating_sub(state_bytes + margin),
-        )
+        let state_max = for_two.saturating_sub(self.snapshot_bytes).min(for_two / 2);
+        Some(state_max.saturating_sub(state_bytes + margin))
     }
 
     /// Whether a state of `state_bytes` may not grow by a large write: an eighth of a segment, or 2 MiB.
@@ -140,7 +142,7 @@ impl DiskSpace {
     }
 
     fn is_almost_full(&self, state_bytes: u64) -> bool {
-        self.lacks(state_bytes)
+        self.lacks(state_bytes) || self.is_at_data_limit(state_bytes)
     }
 
     fn lacks(&self, bytes: u64) -> bool {
@@ -178,9 +180,9 @@ mod tests {
         for (free, limit, segments, why) in [
             (None, 20 * 16, 20, "the limit"),
             (Some(1000), 20 * 16, 20, "the limit, with room"),
-            (Some(148), u64::MAX, 13, "one more than it has"),
-            (Some(147), u64::MAX, 12, "no more"),
-            (Some(99), 20 * 16, 9, "the snapshot does not fit"),
+            (Some(248), u64::MAX, 13, "one more than it has"),
+            (Some(247), u64::MAX, 12, "no more"),
+            (Some(99), 20 * 16, 3, "the snapshot does not fit"),
             (None, 0, 2, "the current one and the next"),
         ] {
             assert_eq!(disk(free, false).segments_max(100, limit), segments, "{why}");
@@ -190,7 +192,7 @@ mod tests {
     #[test]
     fn a_snapshot_in_progress_does_not_shrink_the_disk_but_other_files_do() {
         let mut space = disk(Some(1000), false);
-        assert_eq!(space.growth_max(100), Some((1000 + 10 * 16) / 2 - 100));
+        assert_eq!(space.growth_max(100), Some(1000 / 2 - 100));
         for (free, room) in [(950, 1000), (900, 1000), (300, 400), (2000, 2000)] {
             space.update(disk(Some(free), false).log, Some(100));
             assert_eq!(space.snapshot_room(), Some(room), "{free}");
@@ -230,7 +232,7 @@ mod tests {
         assert_eq!(disk(None, false).release_point(850, 1, 3 * 16), 500);
         assert_eq!(disk(None, true).release_point(850, 1, u64::MAX), 800);
         assert_eq!(disk(Some(20), false).release_point(850, 1, u64::MAX), 800);
-        let is_only_low = disk(Some(200), false);
+        let is_only_low = disk(Some(220), false);
         assert_eq!(is_only_low.release_point(850, 100, u64::MAX), 0);
         assert_eq!(DiskSpace::default().release_point(850, 1, 0), 0);
     }

@@ -36,11 +36,14 @@ impl<W: RequestIds> Replica<W> {
             self.snapshots.taking.is_none() && disk.snapshot_room().is_some_and(|room| room < state_bytes);
         let waits_in_vain = self.core.disk_is_stalled() && (frees_nothing || does_not_fit);
         let awaits_deletes = does_not_fit && self.core.role() == RoleKind::Leader && unapplied == 0;
-        if disk.is_full && (waits_in_vain || awaits_deletes) {
-            segments_max.max(disk.log.removable_at.len() as u64 + 2)
+        let is_exempt = disk.is_full && (waits_in_vain || awaits_deletes);
+        let needed = if is_exempt {
+            disk.log.removable_at.len() as u64 + 2
         } else {
-            segments_max
-        }
+            0
+        };
+        self.snapshots.disk.segments_allowed = segments_max.max(needed);
+        self.snapshots.disk.segments_allowed
     }
 
     /// Whether the disk may soon have no room for a snapshot.

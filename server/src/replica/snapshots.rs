@@ -251,9 +251,10 @@ impl<W: RequestIds> Replica<W> {
         let needed = snapshots
             .disk
             .release_point(last, self.store.snapshot_bytes(), u64::MAX);
-        if needed > self.core.base().index {
+        // Also if these entries were released before: their segment may have been the current one then.
+        if needed > 0 {
             self.core.compact(snapshots.newest, needed);
-            snapshots.release = Some(needed);
+            snapshots.release = Some(self.core.base().index);
         }
     }
 

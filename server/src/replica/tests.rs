@@ -464,7 +464,7 @@ fn swaps_in_sessions_need_room_for_the_values_that_they_may_return() {
     });
     replica.set_log_space(
         LogSpace {
-            segment_bytes: 1000,
+            segment_bytes: 20_000,
             removable_at: Vec::new(),
             measured,
         },
