@@ -178,5 +178,5 @@ fn the_timeline_marks_the_outage_that_the_verdict_names() {
     let outage = &periods["checks"]["recovers_within"][0];
     let [from, until] = ["from", "until"].map(|end| outage[end].as_f64().unwrap() / 1e9);
     assert!(read("verdict.json").contains(&format!("acknowledged for {:.2} s ", until - from)));
-    assert!(read("report.html").contains("overdue from 2."));
+    assert!(read("report.html").contains("waited from 2."));
 }
