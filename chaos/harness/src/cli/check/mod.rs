@@ -177,7 +177,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     };
     if let Some(folder) = folder
         .as_ref()
-        .filter(|folder| has_facts || folder.file(SCENARIO_FILE).exists())
+        .filter(|folder| folder.file(SCENARIO_FILE).exists())
     {
         match SavedRun::read(folder, arguments.terms()) {
             Ok(saved) => return run::check(arguments, folder, saved, started, report),
