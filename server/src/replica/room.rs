@@ -27,7 +27,7 @@ impl<W: RequestIds> Replica<W> {
             &self.snapshots.disk,
             self.snapshots.limits.disk_bytes_for(state_bytes),
         );
-        let unapplied = self.unapplied_bytes_if_tight().unwrap_or(0);
+        let unapplied = self.growth_if_tight().map_or(0, |_| self.unapplied_bytes());
         let segments_max = disk.segments_max(state_bytes + unapplied, limit.saturating_mul(LOG_LIMIT_FACTOR));
         // No snapshot frees uncommitted entries, and committing them may take an election, for which the log must be written.
         let frees_nothing = disk.log.bytes_up_to(self.store.applied()) == 0;
@@ -62,15 +62,20 @@ impl<W: RequestIds> Replica<W> {
         let pending = self.store.applied() + 1..=self.core.last().index;
         self.reply_bytes.retain(|(index, _)| pending.contains(index));
         let replies: u64 = self.reply_bytes.iter().map(|(_, bytes)| bytes).sum();
-        let growth = self.snapshots.disk.growth_max(self.store.snapshot_bytes())?;
-        let unapplied = self.unapplied_bytes_if_tight()?;
-        (self.core.role() == RoleKind::Leader).then(|| growth.saturating_sub(unapplied + replies))
+        let growth = self.growth_if_tight()?;
+        (self.core.role() == RoleKind::Leader)
+            .then(|| growth.saturating_sub(self.unapplied_bytes() + replies))
     }
 
-    /// The bytes of the entries that may still add to the state, unless the disk has ample room.
-    fn unapplied_bytes_if_tight(&self) -> Option<u64> {
+    /// By how much the applied state may grow, unless the disk has ample room.
+    fn growth_if_tight(&self) -> Option<u64> {
         let growth = self.snapshots.disk.growth_max(self.store.snapshot_bytes())?;
-        (growth < AMPLE_BYTES).then(|| self.core.bytes_after(self.store.applied()))
+        (growth < AMPLE_BYTES).then_some(growth)
+    }
+
+    /// The bytes of the entries that may still add to the state.
+    fn unapplied_bytes(&self) -> u64 {
+        self.core.bytes_after(self.store.applied())
     }
 
     /// Proposes a write, and takes its bytes from the [`room`](Self::room_for_proposals). A write that shrinks the state needs space only

@@ -11,7 +11,7 @@ use super::options::WalOptions;
 use super::recover::{self, Cut, Scan};
 use super::segment;
 use crate::disk::Disk;
-use crate::raft::{Entry, Position};
+use crate::raft::{Committed, Entry, Position, Term};
 
 /// The usable part of a log.
 #[derive(Debug, Default)]
@@ -20,6 +20,8 @@ pub(crate) struct Contents {
     pub(crate) base: Position,
     /// Contiguous, starting right after `base`.
     pub(crate) entries: Vec<Entry>,
+    /// The latest term that the readable part names.
+    pub(crate) term: Term,
     /// An unsynced end, which is not among the entries.
     pub(crate) cut: Option<Cut>,
     /// The unreadable parts.
@@ -67,6 +69,7 @@ impl Contents {
         let mut found = Contents {
             base: recovered.base,
             entries: recovered.entries,
+            term: recovered.hard_state.term,
             cut: info.cut,
             damage: damage.into_iter().collect(),
             suspect: recovered.suspect,
@@ -84,6 +87,7 @@ impl Contents {
             found.damage.append(&mut rest.damage);
             rest.damage = found.damage;
             rest.mended += found.mended;
+            rest.term = rest.term.max(found.term);
             return Ok(Some(rest));
         }
         Ok(Some(found))
@@ -100,10 +104,10 @@ impl Contents {
         (end == snapshot).then(|| &self.entries[at..])
     }
 
-    /// Takes an incomplete last frame for damage, and not for a torn write, if the log lacks an entry that was `committed` and synced.
-    pub(crate) fn compare_with_commit(&mut self, committed: Position) {
+    /// Takes an incomplete last frame for damage, and not for a torn write, if the log lacks the entry or the term of a synced commit.
+    pub(crate) fn compare_with_commit(&mut self, Committed { last, known_in }: Committed) {
         let end = self.end();
-        let is_missing = end.max(self.suspect.unwrap_or_default()) < committed;
+        let is_missing = end.max(self.suspect.unwrap_or_default()) < last || self.term < known_in;
         self.damage
             .extend(self.cut.take_if(|_| is_missing).map(|cut| {
                 Corruption {
@@ -111,7 +115,7 @@ impl Contents {
                     offset_bytes: cut.offset_bytes,
                     frame: cut.frame,
                     index_first: end.index + 1,
-                    index_last: Some(committed.index),
+                    index_last: (last > end).then_some(last.index),
                     what: "sectors of the frame are missing, but by the file `committed` it had been synced"
                         .to_owned(),
                 }
@@ -166,6 +170,28 @@ mod tests {
             wal.commit().unwrap();
         }
         dir
+    }
+
+    #[test]
+    fn an_incomplete_frame_is_damage_if_the_log_lacks_a_committed_entry_or_term() {
+        let dir = written();
+        for (index, known_in, is_damage) in [(12, 1, false), (13, 1, true), (12, 2, true)] {
+            let read = Contents::read(&ReadOnlyDisk, dir.path(), Position::default());
+            let mut log = read.unwrap().unwrap();
+            log.cut = Some(Cut {
+                path: dir.path().to_owned(),
+                offset_bytes: 512,
+                bytes: 512,
+                frame: 13,
+                reason: "a sector is missing",
+            });
+            let last = at(index);
+            log.compare_with_commit(Committed { last, known_in });
+            assert_eq!(
+                (log.cut.is_none(), log.damage.len()),
+                (is_damage, usize::from(is_damage))
+            );
+        }
     }
 
     /// The number of entries usable after a snapshot at `index`, and the number of damaged places.

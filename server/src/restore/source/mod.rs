@@ -119,16 +119,19 @@ fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
         None
     };
     let damaged = damaged.iter().map(|error| format!("{error}{}", causes(error)));
-    let (mut log, committed) = (
-        log.unwrap_or_default(),
-        evidence::read_committed(dir).map(|known| known.last),
-    );
+    let (mut log, committed) = (log.unwrap_or_default(), evidence::read_committed(dir));
     if let Some(committed) = committed {
         log.compare_with_commit(committed);
     }
     let mut state = replay(snapshot, &log, damaged.collect())?;
+    if let Some(known) = committed.filter(|known| log.damage.is_empty() && log.term < known.known_in) {
+        state.warnings.push(format!(
+            "synced writes are missing: by the file `committed`, the log had reached term {}",
+            known.known_in
+        ));
+    }
     let history = &mut state.history;
-    match committed {
+    match committed.map(|known| known.last) {
         Some(committed) if history.contains(committed) => {
             history.committed = history.committed.max(committed)
         }
