@@ -14,6 +14,7 @@ use record::{
 use serde::Deserialize;
 
 use super::{FACTS_FILE, FORMAT, Facts, Unfinished, entries};
+use crate::analysis::history::FIRST_STRONG_READER;
 use crate::fault::RandomKind;
 use crate::locks::LOCKS_FILE;
 use crate::scenario::{Demands, NamedChecks, Scenario, ScenarioError};
@@ -104,13 +105,18 @@ impl SavedRun {
         } else if terms.has_deadline() {
             return Err(FolderError::NoFacts(folder.origin().to_owned()));
         } else {
+            // A run writes its timeline once its histories are complete.
+            let has_open_end = !folder.file(TIMELINE_FILE).exists() || cut_files.contains(&HISTORY_FILE);
+            if has_open_end {
+                drop_reads_beyond_the_load(&mut record.events);
+            }
             record.incomplete = Some(Incomplete {
                 effects: if record.windows.is_empty() {
                     Vec::new()
                 } else {
                     folder.read_effects()?
                 },
-                unfounded: unfounded(&record, &cut_files),
+                unfounded: unfounded(&record, &cut_files, has_open_end),
                 cut_files,
                 ..Incomplete::of(folder)?
             });
@@ -255,16 +261,20 @@ fn read_events(folder: &RunFolder) -> Result<(Vec<Event>, bool), FolderError> {
     Ok((events.collect(), summary.cut_short.is_some()))
 }
 
-/// The checks of histories that an incomplete record does not decide.
-fn unfounded(record: &RunRecord, cut_files: &[&str]) -> Vec<CheckName> {
+/// The load is recorded in batches, and strong reads at once. So the last of those may have seen writes that the history lacks.
+fn drop_reads_beyond_the_load(events: &mut Vec<Event>) {
+    let last_of_load = events.iter().rfind(|event| event.process < FIRST_STRONG_READER);
+    let end = last_of_load.map_or(0, |event| event.time);
+    events.retain(|event| event.time <= end);
+}
+
+/// The checks of histories that an incomplete record does not decide. If it `has_open_end`, its files end at different times.
+fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<CheckName> {
     // These need the counts of the clients, and the stalls of the machine.
     let mut checks = vec![CheckName::Integrity, CheckName::LockExpiry];
     let is_cut = |file| cut_files.contains(&file) || cut_files.contains(&TIMELINE_FILE);
     // These compare one file with another, so a missing line would look like a wrong answer.
-    if [HISTORY_FILE, OBSERVATIONS_FILE, ANSWERS_FILE]
-        .into_iter()
-        .any(is_cut)
-    {
+    if has_open_end || [OBSERVATIONS_FILE, ANSWERS_FILE].into_iter().any(is_cut) {
         checks.extend([
             CheckName::Watches,
             CheckName::Scans,
