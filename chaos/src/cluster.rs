@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use harness::cluster::released_error;
 use loadgen::target::Target;
 
 use crate::convert::Frozen;
@@ -74,6 +75,7 @@ impl Cluster {
         harness::cluster::Cluster::start(&config, proxy)
             .await
             .map(Cluster)
+            .map_err(released_error)
     }
 
     /// The directory that holds the directories of all nodes.
@@ -134,7 +136,7 @@ impl Cluster {
     /// Starts a node that waits to be added to the cluster. It reaches the other nodes directly, and ends with the cluster at the
     /// latest.
     pub async fn start_newcomer(&mut self) -> Result<&NodeProcess, ClusterError> {
-        self.0.start_newcomer().await
+        self.0.start_newcomer().await.map_err(released_error)
     }
 
     /// Ends the process of a node that has joined during the run.
@@ -150,7 +152,7 @@ impl Cluster {
     /// Moves a node that is not running to other ports, which it uses from its next start on. Only for a store whose nodes announce
     /// their addresses.
     pub async fn relocate(&mut self, node: usize) -> Result<(), ClusterError> {
-        self.0.relocate(node).await
+        self.0.relocate(node).await.map_err(released_error)
     }
 
     /// All former addresses of a node.

@@ -62,14 +62,19 @@ pub(crate) fn first() -> Option<Panic> {
     FIRST.borrow().clone()
 }
 
+/// Waits for the first panic of a process that is watched.
+pub(crate) async fn occurred() {
+    // The sender is static, so the channel stays open.
+    let _ = FIRST.subscribe().wait_for(Option::is_some).await;
+}
+
 /// Turns true with `interrupt`, or at a panic. Needs a tokio runtime.
 pub(crate) fn or_interrupt(mut interrupt: watch::Receiver<bool>) -> watch::Receiver<bool> {
     let (sender, receiver) = watch::channel(false);
-    let mut panics = FIRST.subscribe();
     tokio::spawn(async move {
         tokio::select! {
             Ok(_) = interrupt.wait_for(|is_wanted| *is_wanted) => {}
-            _ = panics.wait_for(Option::is_some) => {}
+            () = occurred() => {}
         }
         sender.send_replace(true);
         sender.closed().await;

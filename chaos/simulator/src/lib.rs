@@ -56,5 +56,5 @@ pub use links::{Directions, LinkFault};
 pub use node::election_timeout_ms;
 pub use observer::{EventCallback, ObservedEvent};
 pub use settings::{SIMULATED_SETTINGS, SettingError, Settings};
-pub use simulation::{Observed, Setup, Simulation, Summary};
+pub use simulation::{Crash, Observed, Setup, Simulation, Summary};
 pub use stops::Stopping;

@@ -64,8 +64,16 @@ impl World {
     }
 
     fn note_panic(&mut self, node: usize, message: &str) {
+        self.note_crash(node, &format!("panicked: {message}"));
+    }
+
+    fn note_crash(&mut self, node: usize, what: &str) {
         let name = &self.machines[node].name;
-        self.crashes.push(format!("{name} panicked: {message}"));
+        self.crashes.push(crate::Crash {
+            node: Some(name.to_string()),
+            at: self.now,
+            message: format!("{name} {what}"),
+        });
     }
 
     /// Lets a process that is about to end write what it has queued.
@@ -394,9 +402,7 @@ impl World {
                 let is_injected =
                     self.machines[node].disk.faults().io_errors && super::node::is_disk_error(&error);
                 if !is_injected {
-                    let name = &self.machines[node].name;
-                    self.crashes
-                        .push(format!("{name} ended: {}", record::with_causes(&error)));
+                    self.note_crash(node, &format!("ended: {}", record::with_causes(&error)));
                 }
                 self.end(node);
                 self.machines[node].ended_by_disk = is_injected;
@@ -516,15 +522,14 @@ impl World {
                     self.report_violation(CheckName::DurablePromises, sentence);
                 }
                 if is_unexpected {
-                    self.crashes.push(format!(
-                        "{name} found damaged entries in its log, although no fault damaged it"
-                    ));
+                    self.note_crash(
+                        node,
+                        "found damaged entries in its log, although no fault damaged it",
+                    );
                 }
             }
             Err(panic) => self.note_panic(node, &panic),
-            Ok(Err(error)) => self
-                .crashes
-                .push(format!("{} failed to start: {error}", machine.name)),
+            Ok(Err(error)) => self.note_crash(node, &format!("failed to start: {error}")),
         }
     }
 

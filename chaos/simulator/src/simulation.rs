@@ -103,12 +103,23 @@ pub struct Observed {
     pub unread: Vec<(usize, u64)>,
     /// The violation that ended the run.
     pub halt: Option<Halt>,
-    /// Nodes that ended unexpectedly, one sentence each.
-    pub crashes: Vec<String>,
+    /// Nodes that ended unexpectedly, or did not start.
+    pub crashes: Vec<Crash>,
     /// The last messages between nodes, if they were kept.
     pub messages: Option<Messages>,
     /// What concerns only a simulated run.
     pub summary: Summary,
+}
+
+/// A node that has ended unexpectedly, or has not started.
+#[derive(Debug)]
+pub struct Crash {
+    /// Absent if the whole cluster has not started.
+    pub node: Option<String>,
+    /// When it happened.
+    pub at: Nanos,
+    /// What happened, for people.
+    pub message: String,
 }
 
 /// The course of a simulation as a whole.
@@ -178,9 +189,11 @@ impl Simulation {
         }
         if world.violation.is_none() {
             let seconds = timeout / SECOND;
-            world.crashes.push(format!(
-                "the new cluster elected no leader within {seconds} seconds"
-            ));
+            world.crashes.push(Crash {
+                node: None,
+                at: world.now,
+                message: format!("the new cluster elected no leader within {seconds} seconds"),
+            });
         }
         false
     }

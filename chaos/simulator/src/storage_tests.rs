@@ -153,7 +153,7 @@ impl Simulation {
         let done = observed.events.iter().filter(|event| event.kind == EventKind::Ok);
         match observed.halt {
             Some(halt) => Err(halt.sentence),
-            None if !observed.crashes.is_empty() => Err(observed.crashes.join("; ")),
+            None if !observed.crashes.is_empty() => Err(format!("{:?}", observed.crashes)),
             None if !accepts_writes => Err("writes are refused for good".to_owned()),
             None if states.iter().any(|state| *state != states[0]) => {
                 Err(format!("nodes differ: {states:?}"))

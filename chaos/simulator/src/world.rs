@@ -162,7 +162,7 @@ pub(super) struct World {
     pub(super) batch_delay: Nanos,
     /// Minimum duration of a disk write.
     pub(super) sync_latency: Nanos,
-    pub(super) crashes: Vec<String>,
+    pub(super) crashes: Vec<crate::Crash>,
     /// The last messages, if the run is recorded.
     pub(super) message_log: Option<MessageLog>,
     /// Hash of all events. Two runs with the same seed must have the same one.

@@ -1,5 +1,6 @@
 //! The deprecated items about faults.
 
+use harness::cluster::released_error;
 use harness::compat::FaultProperties;
 use loadgen::RunClock;
 use reports::record::{FaultWindow, Nanos};
@@ -51,7 +52,10 @@ impl Injector {
         planned: usize,
         fault: &PlannedFault,
     ) -> Result<String, ClusterError> {
-        self.0.inject(&mut cluster.0, planned, &fault.to_working()).await
+        self.0
+            .inject(&mut cluster.0, planned, &fault.to_working())
+            .await
+            .map_err(released_error)
     }
 
     /// Records a fault that could not be injected, and why. Returns its label.
@@ -65,7 +69,7 @@ impl Injector {
         cluster: &mut Cluster,
         planned: usize,
     ) -> Result<Option<String>, ClusterError> {
-        self.0.heal(&mut cluster.0, planned).await
+        self.0.heal(&mut cluster.0, planned).await.map_err(released_error)
     }
 
     /// Records whether the `until` condition of a fault held, before it is healed.
@@ -85,7 +89,8 @@ impl Injector {
 
     /// Heals all faults that are still in force. Continues after errors, and returns them.
     pub async fn heal_all(&mut self, cluster: &mut Cluster) -> Vec<ClusterError> {
-        self.0.heal_all(&mut cluster.0).await
+        let errors = self.0.heal_all(&mut cluster.0).await;
+        errors.into_iter().map(released_error).collect()
     }
 
     /// All faults that were injected or given up, in the order of the plan, each with its index there.

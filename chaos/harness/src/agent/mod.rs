@@ -28,7 +28,7 @@ mod server;
 pub(crate) mod upload;
 mod version;
 
-pub(crate) use self::server::{Proxies, kill_nodes, main};
+pub(crate) use self::server::{Proxies, host_addresses, kill_nodes, main};
 pub(crate) use client::{Agent, ForwardedPort};
 pub(crate) use hosts::place::AgentError;
 pub(crate) use network::own_network;

@@ -206,7 +206,7 @@ pub fn main() -> ExitCode {
     })
 }
 
-/// Runs a command, which fails if any thread or task panics. Like other errors, that hides no violation.
+/// Runs a command, which fails if any thread or task panics.
 fn dispatch_watched(command: Command) -> ExitCode {
     panics::watch_process();
     let failed = ExitCode::from(EXIT_FAILED);
@@ -215,9 +215,7 @@ fn dispatch_watched(command: Command) -> ExitCode {
         return code;
     };
     say!("{panic}");
-    let violations =
-        [Outcome::Violation, Outcome::Liveness].map(|outcome| ExitCode::from(outcome.exit_code()));
-    if violations.contains(&code) { code } else { failed }
+    failed
 }
 
 fn helper_exit_code(result: std::io::Result<()>) -> ExitCode {

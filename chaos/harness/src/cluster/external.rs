@@ -214,7 +214,7 @@ impl Cluster {
     pub(crate) async fn intercept_links(&mut self) -> Result<(), ClusterError> {
         self.redirect_through(&self.links).await?;
         for node in &mut self.nodes {
-            node.ready().await?;
+            node.wait_until_ready().await?;
         }
         if let Some(external) = self.external() {
             sleep(external.store.installation.reconnect_time).await;

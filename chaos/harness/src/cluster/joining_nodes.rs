@@ -51,7 +51,7 @@ impl Cluster {
         self.joining_nodes.push(process);
         let process = self.joining_nodes.last_mut().expect("it was just pushed");
         process.start().await?;
-        process.ready().await?;
+        process.wait_until_ready().await?;
         Ok(process)
     }
 

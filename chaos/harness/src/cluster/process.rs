@@ -147,6 +147,11 @@ impl NodeProcess {
 
     /// Waits until the node responds.
     pub async fn ready(&mut self) -> Result<(), ClusterError> {
+        self.wait_until_ready().await.map_err(super::released_error)
+    }
+
+    /// Like [`NodeProcess::ready`], with an error that tells a late start from a crash.
+    pub(crate) async fn wait_until_ready(&mut self) -> Result<(), ClusterError> {
         self.node.ready().await?;
         if let Some(call) = &self.once_ready {
             call();

@@ -94,10 +94,10 @@ impl StartingNodes for Starting<'_> {
             let (awaited, later) = rest.split_at_mut(1);
             let ready = tokio::select! {
                 biased;
-                ready = awaited[0].ready() => ready,
+                ready = awaited[0].wait_until_ready() => ready,
                 (_, crash) = first_crash(earlier) => return Err(crash),
                 // That node has never been ready, so report the error that waiting for it gives.
-                (other, crash) = first_crash(later) => return later[other].ready().await.and(Err(crash)),
+                (other, crash) = first_crash(later) => return later[other].wait_until_ready().await.and(Err(crash)),
             };
             if ready.is_err() && self.0[node].pid().is_some() {
                 self.check_running()?;

@@ -52,6 +52,18 @@ pub(crate) struct Inputs {
     pub(crate) seed: u64,
 }
 
+impl CellRun {
+    /// The run folder, in the directory of its cell. That of an expected pass is removed.
+    pub(crate) fn folder(&self, cell: &Path) -> PathBuf {
+        cell.join(self.number.to_string())
+    }
+
+    /// The packed record, in the directory of its cell.
+    pub(crate) fn record(&self, cell: &Path) -> PathBuf {
+        cell.join(format!("{}.tar.gz", self.number))
+    }
+}
+
 impl Results {
     /// Reads the results in the directory of a cell, which need not exist.
     pub(crate) fn read(cell: &Path) -> io::Result<Results> {

@@ -1,5 +1,6 @@
 //! How long a run waits for a store whose times nobody knows beforehand.
 
+use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -18,8 +19,33 @@ pub(crate) const FAILOVERS_PER_DEADLINE: u32 = 20;
 pub(crate) struct Deadline {
     #[serde(with = "crate::syntax::nanos")]
     pub(crate) limit: Duration,
-    /// Completes "the deadline is …".
-    pub(crate) why: String,
+    pub(crate) basis: Basis,
+}
+
+/// Where a deadline comes from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Basis {
+    Scenario,
+    /// With the file and the line.
+    StoreFile(String),
+    GivenAfterRun,
+    FailoverTime,
+    Slowest {
+        step: TimedStep,
+        #[serde(with = "crate::syntax::nanos")]
+        took: Duration,
+    },
+    NeedNotAgree,
+}
+
+/// What a run times to learn the pace of its store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum TimedStep {
+    Restart,
+    Recovery,
+    Start,
 }
 
 /// The longest that a store has needed for anything in this run.
@@ -27,24 +53,52 @@ pub(crate) struct Deadline {
 pub(crate) struct DeadlineEstimator {
     /// The deadline for recoveries that the user has written.
     written: Option<Deadline>,
-    slowest: (Duration, &'static str),
+    /// How long the cluster has taken until its first write.
+    pub(crate) start: Duration,
+    slowest: (Duration, TimedStep),
     failover_time: Duration,
 }
 
 impl Deadline {
-    /// A deadline that the user has written into this `place`.
-    pub(crate) fn written(limit: Duration, place: &str) -> Deadline {
-        let why = format!("{}, as written in {place}", Span(limit));
-        Deadline { limit, why }
+    pub(crate) fn new(limit: Duration, basis: Basis) -> Deadline {
+        Deadline { limit, basis }
+    }
+}
+
+/// Completes "the deadline is …".
+impl fmt::Display for Deadline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (limit, seconds) = (Span(self.limit), self.limit.as_secs());
+        match &self.basis {
+            Basis::Scenario => write!(f, "{limit}, as written in the scenario"),
+            Basis::StoreFile(line) => write!(f, "{limit}, as written in {line}"),
+            Basis::GivenAfterRun => write!(f, "{limit}, as given after the run"),
+            Basis::FailoverTime => write!(f, "{limit}: {FAILOVERS_PER_DEADLINE} times the failover time"),
+            Basis::NeedNotAgree => write!(f, "{seconds} s, since the nodes need not agree"),
+            Basis::Slowest { step, took } => {
+                let step = match step {
+                    TimedStep::Restart => "restart",
+                    TimedStep::Recovery => "return to steady service",
+                    TimedStep::Start => "start",
+                };
+                write!(
+                    f,
+                    "{seconds} s: {MEASURED_FACTOR} times the slowest step of this run (a {step} of {:.1} s), and at least {} s",
+                    took.as_secs_f64(),
+                    MEASURED_MIN.as_secs()
+                )
+            }
+        }
     }
 }
 
 impl DeadlineEstimator {
     /// An estimator for a cluster that has taken `start` until its first write.
     pub(crate) fn new(written: Option<Deadline>, start: Duration) -> DeadlineEstimator {
-        let slowest = (start, "start");
+        let slowest = (start, TimedStep::Start);
         DeadlineEstimator {
             written,
+            start,
             slowest,
             failover_time: Duration::ZERO,
         }
@@ -59,32 +113,20 @@ impl DeadlineEstimator {
     }
 
     /// Takes into account that the store has needed this time for `what`.
-    pub(super) fn learn(&mut self, took: Duration, what: &'static str) {
+    pub(super) fn learn(&mut self, took: Duration, what: TimedStep) {
         self.slowest = self.slowest.max((took, what));
     }
 
     /// The deadline from the times so far.
     pub(crate) fn measured(&self) -> Deadline {
-        let (took, what) = self.slowest;
+        let (took, step) = self.slowest;
         let limit = Duration::from_secs((took * MEASURED_FACTOR).as_secs()).max(MEASURED_MIN);
         let failovers = self.failover_time * FAILOVERS_PER_DEADLINE;
         if failovers > limit {
-            let why = format!(
-                "{}: {FAILOVERS_PER_DEADLINE} times the failover time",
-                Span(failovers)
-            );
-            return Deadline {
-                limit: failovers,
-                why,
-            };
+            Deadline::new(failovers, Basis::FailoverTime)
+        } else {
+            Deadline::new(limit, Basis::Slowest { step, took })
         }
-        let why = format!(
-            "{} s: {MEASURED_FACTOR} times the slowest step of this run (a {what} of {:.1} s), and at least {} s",
-            limit.as_secs(),
-            took.as_secs_f64(),
-            MEASURED_MIN.as_secs()
-        );
-        Deadline { limit, why }
     }
 
     /// The deadline for a recovery.
@@ -102,16 +144,16 @@ mod tests {
         let seconds = Duration::from_secs;
         let mut estimator = DeadlineEstimator::new(None, seconds(1));
         assert_eq!(estimator.recovery().limit, MEASURED_MIN);
-        estimator.learn(seconds(21), "restart");
-        estimator.learn(seconds(10), "return to steady service");
-        let Deadline { limit, why } = estimator.recovery();
+        estimator.learn(seconds(21), TimedStep::Restart);
+        estimator.learn(seconds(10), TimedStep::Recovery);
+        let (limit, why) = (estimator.recovery().limit, estimator.recovery().to_string());
         assert!(
             limit == seconds(84) && why.contains("a restart of 21.0 s"),
             "{why}"
         );
         estimator = estimator.with_failover_time(Some(seconds(5)));
         assert_eq!(estimator.recovery().limit, seconds(100));
-        estimator.written = Some(Deadline::written(seconds(3), "a.yaml:7"));
-        assert_eq!(estimator.recovery().why, "3s, as written in a.yaml:7");
+        estimator.written = Some(Deadline::new(seconds(3), Basis::StoreFile("a.yaml:7".to_owned())));
+        assert_eq!(estimator.recovery().to_string(), "3s, as written in a.yaml:7");
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Injector {
     active: Vec<Active>,
     /// The fault windows, each with the index of its fault in the plan.
     windows: Vec<(usize, FaultWindow)>,
-    /// Damage that a node read without reporting it, one sentence each.
+    /// The nodes that have started on a damaged log without reporting it.
     overlooked: Vec<String>,
     /// Each with the index of its fault in the plan.
     deviations: Vec<(usize, Deviation)>,
@@ -517,7 +517,7 @@ impl Injector {
         std::mem::take(&mut self.deviations)
     }
 
-    /// Damage that no node reported, one sentence each.
+    /// The nodes that have not reported their damage.
     pub(crate) fn take_unreported_damage(&mut self) -> Vec<String> {
         std::mem::take(&mut self.overlooked)
     }

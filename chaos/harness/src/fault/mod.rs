@@ -38,7 +38,7 @@ use crate::store::Capability;
 use crate::syntax::Problem;
 pub(crate) use availability::{Availability, InjectedFault, Needs, Tolerance};
 use episode::Step;
-pub(crate) use estimator::{Deadline, DeadlineEstimator, FAILOVERS_PER_DEADLINE};
+pub(crate) use estimator::{Basis, Deadline, DeadlineEstimator, FAILOVERS_PER_DEADLINE};
 use fields::Fields;
 pub(crate) use kind::Context;
 use kind::FaultKind;

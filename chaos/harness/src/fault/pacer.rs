@@ -11,6 +11,7 @@ use std::time::Duration;
 use loadgen::RunClock;
 use record::{Event, EventKind, Function, Nanos};
 
+use super::estimator::TimedStep;
 use super::{DeadlineEstimator, Obligations};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Testbed;
@@ -76,11 +77,11 @@ impl State {
             .limit
             .max(self.estimator.measured().limit);
         if Duration::from_nanos(took) <= limit {
-            self.learn(took, "return to steady service");
+            self.learn(took, TimedStep::Recovery);
         }
     }
 
-    fn learn(&mut self, took: Nanos, what: &'static str) {
+    fn learn(&mut self, took: Nanos, what: TimedStep) {
         // A deadline that was missed must stay missed.
         if !self.has_missed_deadline {
             self.estimator.learn(Duration::from_nanos(took), what);
@@ -202,7 +203,7 @@ impl Pacer {
             state.delay += until - from;
         }
         if is_heal {
-            state.learn(until - from, "restart");
+            state.learn(until - from, TimedStep::Restart);
         }
     }
 

@@ -575,7 +575,7 @@ mod tests {
         let Fake { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
         assert_eq!(done, ["pause", "resume"]);
         assert!(
-            errors.abort.reason().is_some() && !errors.crashes.is_empty(),
+            errors.abort.reason().is_some() && !errors.failed_nodes.is_empty(),
             "{errors:?}"
         );
     }
@@ -587,6 +587,6 @@ mod tests {
             done.contains(&"kill") && errors.abort.reason().is_none(),
             "{done:?}"
         );
-        assert!(!errors.crashes.is_empty());
+        assert!(!errors.failed_nodes.is_empty());
     }
 }

@@ -1,6 +1,7 @@
 //! A node may exit or fail to start if it was removed from its cluster, if its data was damaged or restored, or if its disk fails.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
@@ -33,12 +34,20 @@ impl Cause {
     }
 }
 
+/// An exit or a failed start that was no error, because of its `cause`.
+#[derive(Debug)]
+pub(crate) struct ExcusedFailure {
+    pub(crate) cause: Cause,
+    pub(crate) noticed: Instant,
+    pub(crate) error: NodeError,
+}
+
 #[derive(Debug, Default)]
 struct State {
     cause: Option<Cause>,
     expects_disk_errors: bool,
     failure: Option<String>,
-    all_failures: Vec<(Cause, String)>,
+    all_failures: Vec<ExcusedFailure>,
     times_ready: u32,
 }
 
@@ -60,7 +69,9 @@ impl Excuse {
 
     /// Takes back the excuse of a failure whose cause did not occur.
     pub(crate) fn retract(&self, failure: &str) {
-        self.lock().all_failures.pop_if(|(_, last)| last == failure);
+        self.lock()
+            .all_failures
+            .pop_if(|last| last.error.to_string() == failure);
     }
 
     /// The node gets a new process.
@@ -69,9 +80,9 @@ impl Excuse {
         (state.failure, state.expects_disk_errors) = (None, false);
     }
 
-    /// Every excused failure so far.
-    pub(crate) fn all_failures(&self) -> Vec<(Cause, String)> {
-        self.lock().all_failures.clone()
+    /// Every excused failure so far. Returned once.
+    pub(crate) fn take_all_failures(&self) -> Vec<ExcusedFailure> {
+        std::mem::take(&mut self.lock().all_failures)
     }
 
     /// How often the node has been found ready.
@@ -105,7 +116,11 @@ impl Excuse {
                 ))
         {
             state.failure = Some(error.to_string());
-            state.all_failures.push((cause, error.to_string()));
+            state.all_failures.push(ExcusedFailure {
+                cause,
+                noticed: Instant::now(),
+                error,
+            });
             return Ok(());
         }
         Err(error)

@@ -33,7 +33,7 @@ pub(crate) use cleanup_guard::CleanupGuard;
 pub(crate) use config::{ExternalStore, NodeAddresses, NodeConfig};
 pub(crate) use data_copy::{FolderCopy, KeptCopy, remove};
 pub(crate) use error::{LateStart, NodeError, failed_start};
-pub(crate) use excuse::{Cause, Excuse};
+pub(crate) use excuse::{Cause, Excuse, ExcusedFailure};
 pub(crate) use external::ExternalNode;
 pub(crate) use files::free_bytes;
 pub use freezer::Freezer;

@@ -54,9 +54,9 @@ impl Finished {
                     Unfinished { interrupted, error }.judgement()
                 });
                 // Only the page needs the periods, so the verdict stands without them.
-                if let Err(error) =
-                    verdict::finding_periods(run.scenario, &mut record, &judgement).write(folder)
-                {
+                let periods =
+                    panics::catch(|| verdict::finding_periods(run.scenario, &mut record, &judgement));
+                if let Ok(Err(error)) = periods.map(|periods| periods.write(folder)) {
                     tracing::warn!("cannot record the times of the findings: {}", with_causes(&error));
                 }
                 (judgement, Some(record))
@@ -65,7 +65,7 @@ impl Finished {
                 manifest.partial = failure.is_interrupt();
                 let unfinished = Unfinished {
                     interrupted: manifest.partial,
-                    error: with_causes(&failure),
+                    error: edges::secrets::mask_known(&with_causes(&failure)),
                 };
                 unfinished.write(folder, &manifest)?;
                 (unfinished.judgement(), None)

@@ -162,8 +162,9 @@ async fn start_and_drive(
         }),
         // Crashes too: a node that did not come back may belong to an external cluster.
         Err(failure) => {
-            let outages = [errors.outage_errors, errors.crashes, errors.late_starts].concat();
-            Err(failure.with_others([outages, errors.tool_errors, errors.notes].concat()))
+            let of_nodes = errors.failure_messages();
+            Err(failure
+                .with_others([errors.outage_errors, of_nodes, errors.tool_errors, errors.notes].concat()))
         }
     }
 }

@@ -123,7 +123,15 @@ impl Scenario {
             source,
         })?;
         let mut scenario = Scenario::unchecked(text).map_err(|problem| wrong(path, text, vec![problem]))?;
-        scenario.cluster.target.value = resolved_store(&scenario.cluster.target, path, text)?;
+        let store = &scenario.cluster.target;
+        if folder.is_temporary() && store.needs_other_file_than(STORE_FILE) {
+            let problem = Problem::error(
+                store.location(),
+                "a packed run may not name a file outside itself",
+            );
+            return Err(wrong(path, text, vec![problem]));
+        }
+        scenario.cluster.target.value = resolved_store(store, path, text)?;
         Ok((scenario, Written::parse(text).unwrap_or_default().checks))
     }
 

@@ -45,7 +45,7 @@ use crate::probes::{Prober, probe_key};
 use crate::scenario::{AtEachNode, Demands, Reads, Refusal, Scenario, admit};
 use crate::symptom::Symptom;
 use crate::syntax::Within;
-use crate::testbed::{Engine, run_now};
+use crate::testbed::{Engine, FailedNode, run_now};
 use crate::verdict::node_reads::{NodeReads, Unread};
 use crate::verdict::{CheckOptions, Exploration, LoadPeriod, RunRecord, judge};
 
@@ -353,7 +353,10 @@ impl Run {
         record
             .answers
             .extend(self.testbed.monitor.log().requests().calls().answers());
-        record.errors.crashes = observed.crashes;
+        let crashes = observed.crashes.into_iter();
+        record.errors.failed_nodes = crashes
+            .map(|crash| FailedNode::exit(crash.node, crash.at, crash.message))
+            .collect();
         (record, observed.summary)
     }
 }

@@ -202,7 +202,7 @@ impl Testbed for SimulatedCluster {
                 None => injection.notes(format!("{name} did not restart")),
                 Some(true) => injection.notes(format!("{name} noticed the damage")),
                 Some(false) => {
-                    injection.overlooked.push(unreported_damage(&name));
+                    injection.overlooked.push(name.clone());
                     injection.notes(unreported_damage(&name));
                 }
             }

@@ -57,6 +57,11 @@ impl Store {
         StoreFile::parse(&path, &text).map(Store::File)
     }
 
+    /// Whether [`Store::resolved`] would read any file but this copy.
+    pub(crate) fn needs_other_file_than(&self, copy: &str) -> bool {
+        matches!(self, Store::Unread(reference) if reference.copy.as_deref() != Some(copy))
+    }
+
     /// This store in a scenario that lies beside this copy of its file.
     pub(crate) fn with_copy(&self, copy: &str) -> Store {
         match self.user_file() {

@@ -6,14 +6,15 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use edges::secrets::mask_known;
 use loadgen::RunClock;
 use record::{Nanos, format};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::DamageLog;
+use super::{DamageLog, FailedNode, FailureKind};
 use crate::cluster::{ClusterError, free_bytes};
-use crate::node::Cause;
+use crate::node::ExcusedFailure;
 
 /// With less free space than this, a node of the reference store cannot start a new log segment.
 const FREE_BYTES_MIN: u64 = 40 << 20;
@@ -48,22 +49,13 @@ impl Abort {
 pub(crate) struct RunErrors {
     /// Full disks, by their names in messages.
     full_disks: BTreeSet<String>,
-    /// Nodes that exited unexpectedly or did not come back.
-    pub(crate) crashes: Vec<String>,
-    /// When crashes were noticed, measured from the start of the load.
-    pub(crate) crashes_noticed: Vec<Nanos>,
-    /// Nodes that were started but did not respond in time, which may be due to a busy machine.
-    pub(crate) late_starts: Vec<String>,
-    /// The period in which the run waited for each late start, measured from the start of the load.
-    pub(crate) waits_for_starts: Vec<Range<Nanos>>,
+    pub(crate) failed_nodes: Vec<FailedNode>,
     /// The run's clock, set when the load begins.
     #[serde(skip)]
     pub(crate) clock: Option<RunClock>,
     /// How long a node of this store may take to start, set with the clock.
-    #[serde(skip)]
+    #[serde(with = "crate::syntax::nanos")]
     pub(crate) start_limit: Duration,
-    /// Exits and failed starts that a fault may have caused.
-    pub(crate) exits: Vec<(Cause, String)>,
     /// The nodes that had no process at the end of the run.
     pub(crate) down_at_end: Vec<String>,
     pub(crate) damage: DamageLog,
@@ -94,13 +86,48 @@ impl RunErrors {
         }
     }
 
+    /// The failures of nodes to which no fault had done anything that may explain them.
+    fn unexplained(&self) -> impl Iterator<Item = &FailedNode> {
+        self.failed_nodes.iter().filter(|failed| failed.after.is_none())
+    }
+
+    /// The unexplained exits.
+    pub(crate) fn crashes(&self) -> impl Iterator<Item = &FailedNode> {
+        self.unexplained()
+            .filter(|failed| failed.kind != FailureKind::LateStart)
+    }
+
+    fn late_starts(&self) -> impl Iterator<Item = &FailedNode> {
+        self.unexplained()
+            .filter(|failed| failed.kind == FailureKind::LateStart)
+    }
+
+    /// The period in which the run has waited for each unexplained late start.
+    pub(crate) fn waits_for_starts(&self) -> impl Iterator<Item = Range<Nanos>> {
+        let limit = self.start_limit.as_nanos() as Nanos;
+        self.late_starts()
+            .map(move |late| late.at.saturating_sub(limit)..late.at)
+    }
+
+    /// The messages of the unexplained failures, exits first.
+    pub(crate) fn failure_messages(&self) -> Vec<String> {
+        let failures = self.crashes().chain(self.late_starts());
+        failures.map(|failed| failed.message.clone()).collect()
+    }
+
     /// The first error that may keep a node from serving, although no fault is to do so.
     pub(crate) fn first_outage(&self) -> Option<&String> {
-        self.crashes
-            .iter()
-            .chain(&self.late_starts)
-            .chain(&self.outage_errors)
-            .next()
+        let failures = self.unexplained().map(|failed| &failed.message);
+        failures.chain(&self.outage_errors).next()
+    }
+
+    /// Masks the known secrets in all messages.
+    pub(crate) fn mask(&mut self) {
+        let of_nodes = self.failed_nodes.iter_mut().map(|failed| &mut failed.message);
+        let others = [&mut self.outage_errors, &mut self.tool_errors, &mut self.notes];
+        for message in of_nodes.chain(others.into_iter().flatten()) {
+            *message = mask_known(message);
+        }
     }
 
     /// Records, once, that the disk holding `folder` on this machine is full. The store is not blamed for
@@ -150,10 +177,16 @@ impl RunErrors {
         self.clock.map_or(0, |clock| clock.now())
     }
 
-    /// Records that a node has exited unexpectedly, which was noticed `at` that time.
-    pub(crate) fn add_crash(&mut self, at: Nanos, what: String) {
-        self.crashes_noticed.push(at);
-        self.crashes.push(what);
+    /// Records a failure of this node that a fault may have caused.
+    pub(crate) fn add_excused(&mut self, node: &str, failure: ExcusedFailure) {
+        let at = self
+            .now()
+            .saturating_sub(failure.noticed.elapsed().as_nanos() as Nanos);
+        self.failed_nodes.push(FailedNode {
+            node: Some(node.to_owned()),
+            after: Some(failure.cause),
+            ..FailedNode::of(&failure.error.into(), at)
+        });
     }
 
     /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
@@ -161,33 +194,20 @@ impl RunErrors {
         if self.abort.reason().is_some() {
             return !self.since_abort.insert(error.to_string());
         }
-        if error.is_late_start() {
-            self.waits_for_starts
-                .push(at.saturating_sub(self.start_limit.as_nanos() as Nanos)..at);
-            self.late_starts.push(error.to_string());
-        } else if error.is_crash() {
-            self.add_crash(at, error.to_string());
-        } else {
-            return false;
+        if error.is_crash() {
+            self.failed_nodes.push(FailedNode::of(error, at));
         }
-        true
+        error.is_crash()
     }
 
     /// Whether there are no errors, apart from notes.
     pub(crate) fn is_empty(&self) -> bool {
-        let errors = [
-            &self.crashes,
-            &self.late_starts,
-            &self.outage_errors,
-            &self.tool_errors,
-        ];
-        let mut errors = errors.into_iter();
-        errors.all(Vec::is_empty)
+        self.first_outage().is_none() && self.tool_errors.is_empty()
     }
 
     /// Whether the store cannot be blamed if it did not serve.
     pub(crate) fn explain_outage(&self) -> bool {
-        let is_blameless = self.crashes.is_empty() && self.late_starts.is_empty();
+        let is_blameless = self.unexplained().next().is_none();
         !self.outage_errors.is_empty() && (is_blameless || !self.full_disks.is_empty())
     }
 }
@@ -237,11 +257,11 @@ mod tests {
             errors.add_at(100, &error, "");
         }
         assert!(
-            matches!(&errors.late_starts[..], [late] if late.contains("not ready")),
+            matches!(&errors.failure_messages()[..], [_, late] if late.contains("not ready")),
             "{errors:?}"
         );
         assert_eq!(
-            (errors.waits_for_starts.pop(), errors.crashes.len()),
+            (errors.waits_for_starts().next(), errors.crashes().count()),
             (Some(40..100), 1)
         );
     }
@@ -249,9 +269,12 @@ mod tests {
     #[test]
     fn a_store_is_not_blamed_for_a_full_disk_of_a_host() {
         let mut errors = RunErrors::default();
-        errors
-            .crashes
-            .push("on db2: node n2 exited unexpectedly".to_owned());
+        errors.add(
+            &ClusterError::OutOfMemory {
+                node: "n2".to_owned(),
+            },
+            "",
+        );
         errors.check_free_space_on("db2", u64::MAX);
         assert!(!errors.explain_outage());
         for host in ["db2", "db2", "db3"] {

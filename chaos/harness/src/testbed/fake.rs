@@ -86,7 +86,8 @@ impl Testbed for Fake {
 
     async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
         if self.failing == "wait" && !self.done.is_empty() {
-            self.errors.crashes.push("n3 exited unexpectedly".to_owned());
+            let crash = super::FailedNode::exit(None, 0, "n3 exited unexpectedly".to_owned());
+            self.errors.failed_nodes.push(crash);
         }
         let events = self.monitor.events();
         while !events.has_any(awaited) {

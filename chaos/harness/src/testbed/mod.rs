@@ -8,6 +8,7 @@ mod damage_log;
 mod disk;
 mod engine;
 mod errors;
+mod failed_node;
 #[cfg(test)]
 pub(crate) mod fake;
 mod links;
@@ -39,6 +40,7 @@ pub(crate) use damage_log::DamageLog;
 pub(crate) use disk::{DiskTrouble, Reached};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
+pub(crate) use failed_node::{FailedNode, FailureKind};
 pub(crate) use links::{LinkFault, Route, directions};
 pub(crate) use power::PowerCut;
 pub(crate) use processes::{Processes, wait_for_interrupt};
@@ -65,7 +67,7 @@ pub(crate) struct Injection<'a> {
     pub(crate) rng: &'a mut ChaCha8Rng,
     pub(crate) evidence: Vec<Evidence>,
     pub(crate) deviations: Vec<Deviation>,
-    /// Damage that a node read without reporting it, one sentence each.
+    /// The nodes that have started on a damaged log without reporting it.
     pub(crate) overlooked: Vec<String>,
     /// When the fault took effect, if later than its injection.
     pub(crate) took_effect: Option<Nanos>,

@@ -300,7 +300,7 @@ fn too_late(what: &str, waited: Duration, deadline: &Deadline, differing: Option
             format!("{what}; but {}", not_awaited(deadline.limit)),
         );
     }
-    let detail = format!("no convergence: {what}; the deadline is {}", deadline.why);
+    let detail = format!("no convergence: {what}; the deadline is {deadline}");
     Agreement {
         differing,
         ..agreement(CheckStatus::Liveness, detail)
@@ -371,7 +371,10 @@ mod tests {
             wait: Some(Wait::new(Some(round(4, &[Held::Absent])), round(5, values))),
         };
         reads
-            .agreement(&Deadline::written(Duration::from_secs(limit), "the test"))
+            .agreement(&Deadline::new(
+                Duration::from_secs(limit),
+                crate::fault::Basis::Scenario,
+            ))
             .check
             .status
     }

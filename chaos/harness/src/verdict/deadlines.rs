@@ -6,7 +6,7 @@ use record::{CheckName, CheckStatus, Nanos};
 use serde::{Deserialize, Serialize};
 
 use super::{Judgement, RunRecord};
-use crate::fault::Deadline;
+use crate::fault::{Basis, Deadline};
 use crate::scenario::Scenario;
 use crate::store::Assumption;
 use crate::syntax::{Span, Within};
@@ -39,6 +39,8 @@ impl WrittenDeadlines {
 pub(crate) struct Deadlines {
     pub(crate) recovery: Deadline,
     pub(crate) convergence: Deadline,
+    /// How long the cluster has taken until its first write.
+    pub(crate) start: Nanos,
     /// By how much the load was prolonged.
     pub(crate) waited: Nanos,
 }
@@ -48,10 +50,7 @@ fn replacement(asked: Within, of_run: Option<Within>) -> Option<Deadline> {
     let limit = asked
         .deadline()
         .filter(|_| of_run.is_some_and(|own| own != asked))?;
-    Some(Deadline {
-        limit,
-        why: format!("{}, as given after the run", Span(limit)),
-    })
+    Some(Deadline::new(limit, Basis::GivenAfterRun))
 }
 
 impl RunRecord {
@@ -70,9 +69,9 @@ impl RunRecord {
         replacement(asked, self.written.map(|own| own.converges))
             .or_else(|| Some(self.deadlines.as_ref()?.convergence.clone()))
             .unwrap_or_else(|| {
-                Deadline::written(
+                Deadline::new(
                     asked.without_sentinel().deadline().unwrap_or(CONVERGE_TIMEOUT),
-                    "the scenario",
+                    Basis::Scenario,
                 )
             })
     }
@@ -155,7 +154,7 @@ impl Deadlines {
         if recovery.is_some_and(|status| status != CheckStatus::Liveness)
             && let Some(deadline) = record.recovery_deadline(scenario)
         {
-            judgement.state(&format!("note: the deadline for a recovery was {}", deadline.why));
+            judgement.state(&format!("note: the deadline for a recovery was {deadline}"));
         }
         if self.waited >= PROLONGATION_MIN {
             judgement.state(&format!(

@@ -147,12 +147,11 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
     if record.incomplete.is_none() {
         explain(scenario, record, &notes, &mut judgement);
     }
-    if let Some(panic) = &record.panic {
-        // The task may have been a proxy or a client, so the store is not blamed for an outage.
-        judgement.report_errors(&[panic.to_string()], true);
-    }
     judgement.name_evidence(level);
     judgement.lead_with_loss();
+    if let Some(panic) = &record.panic {
+        judgement.report_panic(panic);
+    }
     judgement
 }
 

@@ -12,7 +12,7 @@ use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
 use crate::scenario::Scenario;
 use crate::store::Assumption;
-use crate::testbed::{RunErrors, Stall, stalled};
+use crate::testbed::{RunErrors, Stall, stalled, unreported_damage};
 
 /// Checks the invariants of Raft. A node that may lose unsynced data may break them across such a loss, but at no other time.
 pub(super) fn invariant_checks(
@@ -103,13 +103,15 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
 
 /// The check that all nodes kept running, or came back after a fault. It names every exit.
 pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
-    let mut facts = [&errors.crashes[..], &errors.late_starts].concat();
+    let mut facts = errors.failure_messages();
+    let failed = errors.failed_nodes.iter();
+    let mut exits = Vec::from_iter(failed.filter_map(|failed| Some((failed.after?, &failed.message))));
     let mut status = if facts.is_empty() {
         CheckStatus::Pass
     } else {
         CheckStatus::Liveness
     };
-    if let Some(stalled) = stalled_starts(errors, stalls).filter(|_| errors.crashes.is_empty()) {
+    if let Some(stalled) = stalled_starts(errors, stalls).filter(|_| errors.crashes().next().is_none()) {
         status = CheckStatus::Inconclusive;
         facts.push(format!(
             "but the test machine or one with nodes stalled for {stalled:.1?} of that time"
@@ -122,11 +124,10 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
                 .iter()
                 .map(|node| format!("{node} was down at the end of the run")),
         );
-        if !facts.is_empty() || errors.exits.iter().any(|(cause, _)| cause.is_uncertain()) {
+        if !facts.is_empty() || exits.iter().any(|(cause, _)| cause.is_uncertain()) {
             status = CheckStatus::Inconclusive;
         }
-    }
-    if !errors.crashes.is_empty() || !errors.late_starts.is_empty() {
+    } else {
         facts.extend(
             errors
                 .models
@@ -134,7 +135,6 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
                 .map(|model| format!("the run has cut the power in the {model} model")),
         );
     }
-    let mut exits: Vec<_> = errors.exits.iter().collect();
     exits.sort_by_key(|(cause, _)| !cause.is_uncertain());
     facts.extend(exits.into_iter().map(|(cause, exit)| match cause {
         Cause::Removal => format!("allowed after its removal: {exit}"),
@@ -154,7 +154,7 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
 
 /// For how long the machine stalled during late starts, if that was at least a tenth of the time for each.
 fn stalled_starts(errors: &RunErrors, stalls: &[Stall]) -> Option<Duration> {
-    let stalled = errors.waits_for_starts.iter().map(|wait| {
+    let stalled = errors.waits_for_starts().map(|wait| {
         Some(stalled(stalls, wait.start, wait.end)).filter(|stalled| stalled * 10 >= wait.end - wait.start)
     });
     stalled
@@ -218,7 +218,10 @@ pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
             CheckStatus::Pass,
             "every node that read corrupted data reported it".to_owned(),
         ),
-        overlooked => (CheckStatus::Violation, overlooked.join("; ")),
+        nodes => {
+            let sentences = Vec::from_iter(nodes.iter().map(|node| unreported_damage(node)));
+            (CheckStatus::Violation, sentences.join("; "))
+        }
     };
     (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
 }

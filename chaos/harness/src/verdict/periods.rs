@@ -47,10 +47,10 @@ pub(crate) fn finding_periods(
             // The other checks of an incomplete record are copied, so their times are unknown.
             _ if !is_whole => {}
             (Some(CheckName::NoCrashes), _) => {
-                for &at in &record.errors.crashes_noticed {
-                    add(PeriodKind::Noticed, at, at);
+                for crash in record.errors.crashes() {
+                    add(PeriodKind::Noticed, crash.at, crash.at);
                 }
-                for wait in &record.errors.waits_for_starts {
+                for wait in record.errors.waits_for_starts() {
                     add(PeriodKind::Overdue, wait.start, wait.end);
                 }
             }

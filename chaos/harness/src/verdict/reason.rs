@@ -162,6 +162,17 @@ impl Judgement {
             outcome => (outcome, format!("{found}\nalso: {}", errors.join("\nalso: "))),
         };
     }
+
+    /// Makes the outcome an error. The task that has panicked may have been a proxy, a client or the recorder, so no finding is certain.
+    pub(super) fn report_panic(&mut self, panic: &crate::panics::Panic) {
+        let verdict = &mut self.verdict;
+        verdict.reason = if verdict.outcome < Outcome::Error {
+            panic.to_string()
+        } else {
+            format!("{panic}\nthis may explain: {}", verdict.reason)
+        };
+        verdict.outcome = Outcome::Error;
+    }
 }
 
 /// Each error once: a lost host causes the same one again and again.

@@ -87,7 +87,7 @@ pub(crate) struct RunRecord {
     /// What the tracers have seen since the start of the load.
     #[serde(skip)]
     pub(crate) file_operations: Vec<tracer::SeenOperation>,
-    /// Corruption that a node read without reporting it, one sentence each.
+    /// The nodes that have started on a damaged log without reporting it.
     pub(crate) unreported_damage: Vec<String>,
     pub(crate) interrupted: bool,
     /// The first panic of a thread or task of the suite.

@@ -10,7 +10,7 @@ use crate::cluster::ClusterError;
 use crate::fault::tests::window;
 use crate::node::Cause;
 use crate::scenario::Demands;
-use crate::testbed::{RunErrors, Stall};
+use crate::testbed::{FailedNode, FailureKind, RunErrors, Stall};
 
 fn scenario(faults: &str) -> Scenario {
     let text = format!(
@@ -64,7 +64,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
 
     let crashed_too = judged(|errors| {
         add_kill(errors);
-        errors.crashes.push("n3 panicked".to_owned());
+        errors.failed_nodes.push(exit("n3 panicked"));
     });
     let expected = format!("no_crashes: n3 panicked\nalso: {killed}");
     assert_eq!(crashed_too, (Outcome::Liveness, expected));
@@ -92,11 +92,14 @@ fn unreported_corruption_is_a_violation() {
     let scenario = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);
     assert_eq!(damage_noticed(&record).unwrap().status, CheckStatus::Pass);
-    record.unreported_damage = vec!["n1 read a damaged log and did not report it".to_owned()];
+    record.unreported_damage = vec!["n1".to_owned()];
     let check = damage_noticed(&record).unwrap();
     assert_eq!(
         (check.status, check.detail),
-        (CheckStatus::Violation, record.unreported_damage[0].clone())
+        (
+            CheckStatus::Violation,
+            "n1 started over a damaged log and did not report it".to_owned()
+        )
     );
     // The verdict reports it too, although nothing else was observed.
     let verdict = verdict(&scenario, &["n1".to_owned()], &mut record).verdict;
@@ -202,11 +205,19 @@ fn one_effective_fault_is_described_as_one() {
     }
 }
 
+fn exit(message: &str) -> FailedNode {
+    FailedNode::exit(None, 0, message.to_owned())
+}
+
 #[test]
 fn a_node_that_starts_late_is_not_blamed_if_the_machine_stalled() {
     let mut errors = RunErrors::default();
-    errors.late_starts.push("node n1 did not respond".to_owned());
-    errors.waits_for_starts.push(0..5_000_000_000);
+    errors.failed_nodes.push(FailedNode {
+        at: 5_000_000_000,
+        kind: FailureKind::LateStart,
+        ..exit("node n1 did not respond")
+    });
+    errors.start_limit = Duration::from_secs(5);
     let stall = Stall {
         from: 0,
         to: 1_000_000_000,
@@ -228,7 +239,7 @@ fn a_node_that_starts_late_is_not_blamed_if_the_machine_stalled() {
     let check = crash_check(&errors, &[stall]);
     assert_eq!(check.status, CheckStatus::Inconclusive);
     assert!(check.detail.contains("stalled for 1.0s"), "{}", check.detail);
-    errors.crashes.push("n2 panicked".to_owned());
+    errors.failed_nodes.push(exit("n2 panicked"));
     assert_eq!(crash_check(&errors, &[stall]).status, CheckStatus::Liveness);
 }
 
@@ -298,7 +309,10 @@ fn every_exit_is_named_and_only_one_that_a_fault_explains_passes() {
         (Cause::EarlierDamage, false, CheckStatus::Inconclusive),
     ] {
         let mut errors = RunErrors::default();
-        errors.exits.push((cause, "n1 aborted".to_owned()));
+        errors.failed_nodes.push(FailedNode {
+            after: Some(cause),
+            ..exit("n1 aborted")
+        });
         errors.down_at_end.extend(is_down.then(|| "n1".to_owned()));
         let check = crash_check(&errors, &[]);
         assert!(

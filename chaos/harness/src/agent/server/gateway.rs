@@ -256,7 +256,7 @@ fn server_address(connection: &str) -> Option<IpAddr> {
 }
 
 /// All addresses at which other hosts may reach this one.
-pub(super) fn host_addresses() -> Vec<Ipv4Addr> {
+pub(crate) fn host_addresses() -> Vec<Ipv4Addr> {
     let interfaces = getifaddrs().into_iter().flatten();
     let addresses = interfaces.filter_map(|interface| Some(interface.address?.as_sockaddr_in()?.ip()));
     addresses.filter(|address| !address.is_loopback()).collect()

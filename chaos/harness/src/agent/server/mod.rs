@@ -14,6 +14,7 @@ mod service;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use gateway::host_addresses;
 pub(crate) use leftovers::kill_nodes;
 pub(crate) use run::main;
 pub(crate) use service::Proxies;

@@ -170,6 +170,7 @@ where
         }
         () = end.reached() => None,
         () = interrupted => None,
+        () = crate::panics::occurred() => None,
         exit = exits.recv() => exit,
         () = nodes.work(jobs) => None,
     };

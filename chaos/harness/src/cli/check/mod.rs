@@ -177,7 +177,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     };
     if let Some(folder) = folder
         .as_ref()
-        .filter(|folder| folder.file(SCENARIO_FILE).exists())
+        .filter(|folder| folder.file(SCENARIO_FILE).exists() || (has_facts && folder.is_temporary()))
     {
         match SavedRun::read(folder, arguments.terms()) {
             Ok(saved) => return run::check(arguments, folder, saved, started, report),
@@ -263,6 +263,11 @@ fn check_operations(
         .map(Incomplete::of)
         .transpose()
         .map_err(|error| with_causes(&error))?;
+    if folder.is_some_and(|folder| folder.file(FACTS_FILE).exists()) {
+        say!(
+            "note: {SCENARIO_FILE} is missing, so the checks that say `as recorded` are only copied from verdict.json"
+        );
+    }
     let mut judgement = recorded
         .unwrap_or_default()
         .conclude(checks, Vec::new(), None, &demands);

@@ -47,7 +47,11 @@ pub(super) struct Cell<'a> {
 
 impl PartArgs {
     /// Returns at least one cell, or an error message.
-    pub(super) fn select<'a>(&self, table: &'a Table) -> Result<Vec<Cell<'a>>, String> {
+    pub(super) fn select<'a>(
+        &self,
+        table: &'a Table,
+        cells_of: fn(&Row, u64) -> Vec<Cell<'_>>,
+    ) -> Result<Vec<Cell<'a>>, String> {
         check_names(
             "store",
             &self.stores,
@@ -83,6 +87,12 @@ impl PartArgs {
 }
 
 impl Cell<'_> {
+    /// Sets the version of the store, and what the table expects of it.
+    pub(super) fn set_version(&mut self, version: Option<String>) {
+        self.expected = self.row.expectation(self.included.name, version.as_deref());
+        self.inputs.version = version;
+    }
+
     /// Why the faults of the cell are not possible on this machine.
     pub(super) fn refusal(&self) -> Option<String> {
         let refusal = refusals(self.scenario).into_iter().next();
@@ -120,34 +130,44 @@ impl Cell<'_> {
     }
 }
 
-fn cells_of(row: &Row, seed: u64) -> impl Iterator<Item = Cell<'_>> {
-    let (store, version) = match row.store.user_file() {
-        Some(file) => (sha256(&file.text), row.store.declared_version(&row.settings)),
-        None => (row.store.to_string(), row.store.version()),
-    };
-    let missing = missing(row, version.as_deref());
+/// The cells of a store, without its version. This starts no program.
+pub(super) fn in_table(row: &Row, seed: u64) -> Vec<Cell<'_>> {
+    let store = row.store.user_file();
     let inputs = Inputs {
-        store,
-        version,
+        store: store.map_or_else(|| row.store.to_string(), |file| sha256(&file.text)),
+        version: None,
         with: mask_settings(row.settings.clone()),
         seed,
     };
-    // A store file may rule out link faults on every machine.
-    let is_admitted = |scenario: &Scenario| {
-        row.store.user_file().is_none()
-            || !matches!(refusals(scenario)[..], [Refusal::NoProxies(_, _, None), ..])
+    let cells = row.scenarios.iter().map(|(included, scenario)| Cell {
+        row,
+        included,
+        scenario,
+        expected: row.expectation(included.name, None),
+        inputs: inputs.clone(),
+        missing: None,
+    });
+    cells.collect()
+}
+
+/// The cells of a store in the version that is installed.
+pub(super) fn on_this_machine(row: &Row, seed: u64) -> Vec<Cell<'_>> {
+    let version = match row.store.user_file() {
+        Some(_) => row.store.declared_version(&row.settings),
+        None => row.store.version(),
     };
-    row.scenarios
-        .iter()
-        .filter(move |(_, scenario)| is_admitted(scenario))
-        .map(move |(included, scenario)| Cell {
-            row,
-            included,
-            scenario,
-            expected: row.expectation(included.name, inputs.version.as_deref()),
-            inputs: inputs.clone(),
-            missing: missing.clone(),
-        })
+    let missing = missing(row, version.as_deref());
+    let mut cells = in_table(row, seed);
+    // A store file may rule out link faults on every machine.
+    cells.retain(|cell| {
+        row.store.user_file().is_none()
+            || !matches!(refusals(cell.scenario)[..], [Refusal::NoProxies(_, _, None), ..])
+    });
+    for cell in &mut cells {
+        cell.set_version(version.clone());
+        cell.missing.clone_from(&missing);
+    }
+    cells
 }
 
 fn refusals(scenario: &Scenario) -> Vec<Refusal> {

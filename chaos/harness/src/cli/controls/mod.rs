@@ -1,6 +1,7 @@
 //! `chaos controls`.
 
 mod cells;
+mod rejudge;
 mod report;
 
 use std::error::Error;
@@ -15,10 +16,12 @@ use tokio::sync::watch;
 
 use self::cells::{Cell, PartArgs};
 use self::report::{Origin, Report};
-use super::outputs::folder_error;
+use super::outputs::{folder_error, open_output};
+use super::pack::pack;
 use super::usage_error;
 use crate::controls::{CellFolder, CellRun, Results, Signature, Table};
 use crate::runner::{self, Engine, RunOptions};
+use crate::verdict::Judgement;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -26,6 +29,8 @@ Examples:
   chaos controls --list
   # as many as start in ten minutes; the same command goes on from there
   chaos controls --target etcd --budget 10m
+  # what this build says about the kept records
+  chaos controls --rejudge
   # those of your own store
   chaos controls --table my-controls.yaml";
 
@@ -58,6 +63,10 @@ pub(super) struct ControlArgs {
     #[arg(long, conflicts_with_all = ["budget", "again"])]
     list: bool,
 
+    /// Judge the kept records with this build, and print each verdict that changes. No store is needed or started.
+    #[arg(long, conflicts_with_all = ["budget", "again", "list", "sample"])]
+    rejudge: bool,
+
     #[command(flatten, next_help_heading = "Parts")]
     part: PartArgs,
 }
@@ -71,15 +80,21 @@ enum Again {
 
 pub(super) fn main(arguments: &ControlArgs) -> ExitCode {
     super::start_logging();
-    if let Some(error) = folder_error(&arguments.out).filter(|_| !arguments.list) {
+    if let Some(error) = folder_error(&arguments.out).filter(|_| !arguments.list && !arguments.rejudge) {
         return usage_error(error);
     }
     let table = match Table::read(&arguments.table) {
         Ok(table) => table,
         Err(error) => return usage_error(error),
     };
-    match arguments.part.select(&table) {
+    let cells_of = if arguments.rejudge {
+        cells::in_table
+    } else {
+        cells::on_this_machine
+    };
+    match arguments.part.select(&table, cells_of) {
         Err(error) => usage_error(error),
+        Ok(cells) if arguments.rejudge => rejudge::main(cells, &arguments.out),
         Ok(cells) if arguments.list => {
             report::list(&cells);
             ExitCode::SUCCESS
@@ -215,20 +230,38 @@ impl Controls<'_> {
         if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
             return Ok(None);
         }
-        let verdict = Signature::of(finished.verdict(), &finished.folder.read_anomalies()?);
-        match (cell.expected.matches(&verdict), verdict.is_pass()) {
-            (true, true) => std::fs::remove_dir_all(&options.folder)?,
-            (true, false) => runner::remove_data(&finished.folder),
-            (false, _) => {}
-        }
-        Ok(Some(CellRun {
+        let judgement = Judgement {
+            verdict: finished.verdict().clone(),
+            anomalies: finished.folder.read_anomalies()?,
+        };
+        let run = CellRun {
             number,
             build: self.build.clone(),
             inputs: cell.inputs.clone(),
             started_at,
             seconds: started.elapsed().as_secs(),
-            verdict,
-            reason: finished.verdict().reason.clone(),
-        }))
+            verdict: Signature::of(&judgement.verdict, &judgement.anomalies),
+            reason: judgement.verdict.reason.clone(),
+        };
+        let record = run.record(&cell.folder(&self.arguments.out));
+        let packed = open_output(&record)
+            .map_err(Into::into)
+            .and_then(|out| pack(&finished.folder, &judgement, &out, &record));
+        if let Err(error) = &packed {
+            edges::say!(
+                "warning: {} stays unpacked: {}",
+                options.folder.display(),
+                with_causes(&**error)
+            );
+        }
+        match (
+            cell.expected.matches(&run.verdict),
+            run.verdict.is_pass() && packed.is_ok(),
+        ) {
+            (true, true) => std::fs::remove_dir_all(&options.folder)?,
+            (true, false) => runner::remove_data(&finished.folder),
+            (false, _) => {}
+        }
+        Ok(Some(run))
     }
 }

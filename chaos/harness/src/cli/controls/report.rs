@@ -61,7 +61,7 @@ impl Report {
                 "MISMATCH  {line}  expected: {}\n  verdict:  {headline}\n",
                 cell.expected
             );
-            let folder = origin.folder.join(deciding.number.to_string());
+            let folder = deciding.folder(origin.folder);
             if folder.exists() {
                 text += &format!("  folder:   {}\n", folder.display());
             }
@@ -127,7 +127,7 @@ pub(super) fn list(cells: &[Cell<'_>]) {
     }
 }
 
-fn line(cell: &Cell<'_>, text: impl Display) -> String {
+pub(super) fn line(cell: &Cell<'_>, text: impl Display) -> String {
     format!("{:<10} {:<19} {text}\n", cell.row.name, cell.included.name)
 }
 

@@ -6,13 +6,14 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use edges::secrets::{mask_line, mask_yaml_line};
+use edges::secrets::{mask_line, mask_yaml_line, secrets_of_setting};
 use nix::unistd::{Uid, User};
 use record::{Manifest, NodeInfo, RunFolder};
+use serde_yaml::Value;
 use storefile::StoreFile;
 
 use crate::runner::PLACE_FILE;
-use crate::scenario::{STORE_FILE, Scenario};
+use crate::scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
 use crate::verdict::folder::FolderError;
 
 /// What stands for the directory of a path.
@@ -72,6 +73,10 @@ impl Mask {
             .user_file()
             .map(|file| masked_lines(file, &mut names))
             .unwrap_or_default();
+        for file in [SCENARIO_FILE, STORE_FILE] {
+            let text = reports::text_file::read(&folder.file(file)).unwrap_or_default();
+            add_secrets(&serde_yaml::from_str(&text).unwrap_or_default(), "", &mut names);
+        }
         names.retain(|name| {
             let is_local = name
                 .parse()
@@ -219,6 +224,7 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
             .map(|user| user.name),
     );
     let mut addresses = Vec::from_iter(fs::read_to_string("/proc/sys/kernel/hostname"));
+    addresses.extend(crate::agent::host_addresses().iter().map(ToString::to_string));
     let mut given = reports::text_file::read(&folder.file(PLACE_FILE)).unwrap_or_default();
     if let Some(manifest) = manifest {
         addresses.extend(manifest.machine.hosts.iter().map(|host| host.name.clone()));
@@ -247,6 +253,32 @@ fn users_and_hosts(folder: &RunFolder, manifest: Option<&Manifest>) -> BTreeSet<
         );
     }
     names
+}
+
+/// Adds the secrets in a YAML value, whose key or flag is `name`. That need not be in the same line.
+fn add_secrets(value: &Value, name: &str, names: &mut BTreeSet<String>) {
+    match value {
+        Value::Mapping(fields) => {
+            for (key, field) in fields {
+                add_secrets(field, key.as_str().unwrap_or_default(), names);
+            }
+        }
+        Value::Sequence(words) => {
+            let mut flag = None;
+            for word in words {
+                let next = word.as_str().filter(|word| word.starts_with('-'));
+                add_secrets(word, flag.filter(|_| next.is_none()).unwrap_or_default(), names);
+                flag = next.filter(|flag| !flag.contains('='));
+            }
+        }
+        Value::String(text) => {
+            let lines = secrets_of_setting(name, text).into_iter().flat_map(str::lines);
+            // A placeholder is no secret.
+            let secrets = lines.filter(|line| line.len() >= SECRET_BYTES_MIN && !line.contains('{'));
+            names.extend(secrets.map(str::to_owned));
+        }
+        _ => {}
+    }
 }
 
 /// The lines of a store file that have secrets, each with its masked form. Adds the secrets to `names`.

@@ -67,7 +67,12 @@ pub(super) fn main(arguments: &PackArgs) -> ExitCode {
         Err(error) => return usage_error(error),
     };
     match judge_folder(&run) {
-        Ok(judgement) => exit_code(pack(&folder, &judgement, &out, &path).map(|()| Outcome::Pass)),
+        Ok(judgement) => exit_code(pack(&folder, &judgement, &out, &path).map(|()| {
+            if !out.is_stdout() {
+                print_stdout(format!("{}\n", path.display()));
+            }
+            Outcome::Pass
+        })),
         Err(error) => usage_error(format!(
             "error: only a run of `chaos` that can be judged is packed\n{}",
             with_causes(&error)
@@ -75,7 +80,8 @@ pub(super) fn main(arguments: &PackArgs) -> ExitCode {
     }
 }
 
-fn pack(
+/// Packs a run, if its masked copy has this judgement.
+pub(super) fn pack(
     folder: &RunFolder,
     judgement: &Judgement,
     out: &Destination,
@@ -101,9 +107,6 @@ fn pack(
             file.finish()
         });
         written.map_err(io_error("write", path))?;
-        if !out.is_stdout() {
-            print_stdout(format!("{}\n", path.display()));
-        }
         return Ok(());
     }
     Err(format!("a masked copy of {} has another verdict, so nothing was packed; if a file of the run is compressed or a link, restore it", folder.path().display()).into())

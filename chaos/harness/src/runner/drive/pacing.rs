@@ -7,7 +7,7 @@ use stores::store::Allows;
 
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
-use crate::fault::{Deadline, DeadlineEstimator, Pacer, PlannedFault};
+use crate::fault::{Basis, Deadline, DeadlineEstimator, Pacer, PlannedFault};
 use crate::store::Assumption;
 use crate::syntax::Within;
 use crate::verdict::{CONVERGE_TIMEOUT, Deadlines};
@@ -27,7 +27,8 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
         .filter(|_| scenario.measures_deadlines())?;
     let within = scenario.checks.recovers_within;
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
-    let in_file = in_file.map(|(limit, field)| Deadline::written(limit, &file.cite(field.location())));
+    let in_file =
+        in_file.map(|(limit, field)| Deadline::new(limit, Basis::StoreFile(file.cite(field.location()))));
     let estimator = DeadlineEstimator::new(written(within).or(in_file), start);
     let pacer = Pacer::new(estimator.with_failover_time(scenario.failover_time.map(|time| time.0)));
     // With `suitable-scenarios`, the faults in an external cluster last no longer than `chaos validate` has announced.
@@ -40,7 +41,7 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
 /// The deadline, if the scenario gives a fixed one.
 fn written(within: Within) -> Option<Deadline> {
     let limit = within.deadline().filter(|_| !within.is_measured())?;
-    Some(Deadline::written(limit, "the scenario"))
+    Some(Deadline::new(limit, Basis::Scenario))
 }
 
 impl Driver<'_> {
@@ -75,15 +76,13 @@ impl Driver<'_> {
             self.guarantees.allows(Allows::Divergence) || scenario.checks.converges == Within::Off;
         let convergence = match written(scenario.checks.converges) {
             Some(deadline) => deadline,
-            None if need_not_agree => Deadline {
-                limit: CONVERGE_TIMEOUT,
-                why: format!("{} s, since the nodes need not agree", CONVERGE_TIMEOUT.as_secs()),
-            },
+            None if need_not_agree => Deadline::new(CONVERGE_TIMEOUT, Basis::NeedNotAgree),
             None => estimator.measured(),
         };
         Some(Deadlines {
             recovery: estimator.recovery(),
             convergence,
+            start: estimator.start.as_nanos() as Nanos,
             waited: length.saturating_sub(scenario.duration.0.as_nanos() as Nanos),
         })
     }

@@ -172,7 +172,9 @@ impl Processes {
             self.errors.add_tool_error(&error, "");
         }
         for node in self.cluster.nodes() {
-            self.errors.exits.extend(node.excuse.all_failures());
+            for failure in node.excuse.take_all_failures() {
+                self.errors.add_excused(node.name(), failure);
+            }
         }
         let open = still_open(&ports);
         if !open.is_empty() {

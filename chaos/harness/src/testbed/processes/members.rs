@@ -41,7 +41,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             let member = self.cluster.node_mut(node);
             member.stop().await?;
             member.start().await?;
-            member.ready().await?;
+            member.wait_until_ready().await?;
             self.cluster.check_identity(node).await?;
             self.cluster.wait_until_joined(&all).await?;
         }

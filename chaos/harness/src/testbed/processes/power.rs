@@ -110,7 +110,7 @@ pub(super) async fn restart_damaged(
             |line| format!("{} noticed the damage: {line}", process.name()),
         );
         if noticed.is_none() {
-            injection.overlooked.push(what.clone());
+            injection.overlooked.push(process.name().to_owned());
         }
         injection.notes(what);
     }

@@ -145,7 +145,8 @@ pub(crate) fn write_record(
         &scenario.guarantees(&record.settings_in_force),
         &record.samples,
     );
-    let phases = measure(scenario, &nodes, record).phases;
+    // The judge will meet the same panic, and report it. The record is kept for a build that is mended.
+    let phases = crate::panics::catch(|| measure(scenario, &nodes, record).phases).unwrap_or_default();
     let mut timeline = Timeline {
         phases,
         faults: record.windows.clone(),
@@ -173,9 +174,16 @@ fn mask_errors(record: &mut RunRecord) {
     let breaks = record.client_breaks.iter_mut().map(|one| &mut one.what);
     let shards = record.shard_waits.iter_mut().map(|wait| &mut wait.error);
     let probes = record.probes.miss.iter_mut().chain(&mut record.probes.slowest);
-    for text in breaks.chain(shards).chain(probes.map(|miss| &mut miss.why)) {
+    let probes = probes.map(|miss| &mut miss.why);
+    let evidence = record.windows.iter_mut().flat_map(|window| &mut window.evidence);
+    for text in breaks
+        .chain(shards)
+        .chain(probes)
+        .chain(evidence.map(|one| &mut one.what))
+    {
         *text = mask_known(text);
     }
+    record.errors.mask();
 }
 
 fn entries(record: &RunRecord) -> [(&'static str, usize); 6] {

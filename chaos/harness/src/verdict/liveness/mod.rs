@@ -256,7 +256,7 @@ impl<'a> Facts<'a> {
                 .record
                 .recovery_deadline(self.scenario)
                 .filter(|_| name == CheckName::RecoversWithin);
-            let origin = deadline.map(|deadline| format!("; the deadline is {}", deadline.why));
+            let origin = deadline.map(|deadline| format!("; the deadline is {deadline}"));
             return name.check(CheckStatus::Liveness, what + &error + &origin.unwrap_or_default());
         }
         let detail = format!(

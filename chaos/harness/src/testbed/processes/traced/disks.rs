@@ -16,7 +16,7 @@ use super::super::{CRASH_CHECK_INTERVAL, process};
 use super::{Processes, unseen};
 use crate::cluster::Cluster;
 use crate::node::Cause;
-use crate::testbed::{Deviation, DiskTrouble, Injection, Result, Testbed};
+use crate::testbed::{Deviation, DiskTrouble, FailedNode, Injection, Result, Testbed};
 
 /// Healing waits this long for a node that has met an error to exit.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
@@ -138,7 +138,8 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             ),
             Some(failure) => {
                 process.excuse.retract(&failure);
-                self.errors.add_crash(self.clock.now(), failure);
+                let crash = FailedNode::exit(Some(name), self.clock.now(), failure);
+                self.errors.failed_nodes.push(crash);
             }
             None if process.pid() != pid => return Ok(false),
             None if is_hit && self.on_disk_error() == OnDiskError::NeedsRestart => {
