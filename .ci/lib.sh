@@ -58,6 +58,7 @@ run_steps() {
         if [[ $status == FAILED && $name =~ ^(install|build)$ ]]; then break; fi
         if [ "$name" = build ]; then start_background_steps; fi
     done
+    [ ! -s "$scratch/failed-tests" ] || { printf '\n== failed tests\n'; cat "$scratch/failed-tests"; }
     printf '\n== %s of %s steps ran, in %s s\n' ${#report[@]} $# "$SECONDS"
     printf '%s\n' "${report[@]}"
     [ ${#failed[@]} -eq 0 ] || fail "to repeat what failed: $0 ${failed[*]}"
@@ -143,9 +144,10 @@ eventually() {
     done
 }
 
-# Runs a command of `cargo test`, and fails if it selects no test, as it would after a test was renamed.
+# Runs a command of `cargo test`, and fails if it selects no test, as it would after a test was renamed. The tests that fail are named
+# again before the summary, since a CI service may show only the end of the output.
 some_tests() {
-    "$@" | tee "$scratch/tests" || return
+    "$@" | tee "$scratch/tests" || { grep --text '^test .* FAILED$' "$scratch/tests" >>"$scratch/failed-tests"; return 1; }
     grep --quiet '^test result: ok\. [1-9]' "$scratch/tests" || { echo "error: no test ran: $*" >&2; return 1; }
 }
 
