@@ -64,7 +64,7 @@ pub(super) struct ControlArgs {
     list: bool,
 
     /// Judge the kept records with this build, and print each verdict that changes. No store is needed or started.
-    #[arg(long, conflicts_with_all = ["budget", "again", "list", "sample"])]
+    #[arg(long, conflicts_with_all = ["budget", "again", "list", "sample", "shard"])]
     rejudge: bool,
 
     #[command(flatten, next_help_heading = "Parts")]
