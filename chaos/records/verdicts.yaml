@@ -1,6 +1,191 @@
-# The one right verdict of each record. `chaos check FILE` prints it with its sentences and proofs.
+# The one verdict of each record, with the reason for it. The reasons are model-labelled. `chaos check FILE` prints sentences and proofs.
+#
+# A verdict that is known to be wrong is marked WRONG, with the exit code that it should have. It is pinned too, so that its mend shows.
+# `lists`, `shared` and `tiny` are small stores with planted bugs, made for tests. The others are real, or our examples.
 
-# The leader is killed for a second. The clients got 45 grants and 348 commits, so every check had enough to judge.
+# Reads with `?stale` may be stale, as its manual says. No write is lost.
+consul/stale-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [adapter, lost_writes, linearizable_writes, integrity, one_leader_per_term, converges, no_crashes, faults_effective, traffic,
+      recovers_within, serves_clients, nodes_serve, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up]
+  anomalies: [[stale-reads, 92]]
+
+# The leader resumes after a pause in which it was replaced, and serves old values. Its reads do not go through the log.
+dqlite/stale-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [adapter, lost_writes, linearizable_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within,
+      serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[stale-reads, 34]]
+
+# The scenario leaves the deadline to the run, which takes its least one. Writes resume within 1.52 s.
+etcd/adaptive-wait.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['the deadline for a recovery was 60 s']
+
+# Only one node reaches both others, so no progress is due meanwhile.
+etcd/bridge.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['no progress was required for 6.21 s']
+
+# The nodes are cut off in turn, so the deadline begins anew with each majority.
+etcd/changing-majority.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['slowest recovery 2.31 s']
+
+# A follower exits when its sync fails, as it should.
+etcd/disk-error-exit.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['allowed after a disk error']
+
+# A finding in 3.4.16: two writes are acknowledged during a stalled sync, and lost with the power.
+etcd/early-acknowledgement.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes, watches, scans]
+    pass: [index_order, integrity, one_leader_per_term, monotonic, converges, no_crashes, faults_effective, traffic, recovers_within,
+      nodes_serve, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[lost-writes, 2]]
+
+# A finding: after a failed sync, a power loss takes later writes, and the member takes no more. The scenario demands that it survives.
+etcd/failed-sync.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes, index_order, scans]
+    liveness: [recovers_within, serves_again]
+    inconclusive: [traffic]
+    pass: [watches, integrity, one_leader_per_term, monotonic, no_crashes, faults_effective, nodes_serve, elections_end]
+    skipped: [log_matching, leader_completeness, applied_within_commit, converges]
+  anomalies: [[lost-writes, 8]]
+
+# The same faults without that demand. etcd does not promise to survive the loss of a failed sync's data.
+etcd/failed-sync-undemanded.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [linearizable, lost_writes, index_order, traffic, recovers_within, serves_again]
+    pass: [watches, scans, integrity, one_leader_per_term, monotonic, no_crashes, faults_effective, nodes_serve, elections_end]
+    skipped: [log_matching, leader_completeness, applied_within_commit, converges]
+  says: ['does not promise to survive altered files']
+
+# The only fault waits for a term that never comes, so nothing was tested.
+etcd/fault-without-effect.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [faults_effective]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+
+# With `--evidence history`, all checks that need more are left out.
+etcd/history-evidence.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, watches, scans, integrity, faults_effective, traffic]
+    skipped: [index_order, one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges,
+      no_crashes, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+
+# The clients give up before the delay of their links has passed, so they cannot see an answer.
+etcd/impatient-clients.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [recovers_within, serves_clients, nodes_serve]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['do not wait long enough']
+
+# Ctrl-C comes during a partition. The checks that need the end of the run are left out.
+etcd/interrupted.tar.gz:
+  exit_code: 130
+  checks:
+    pass: [linearizable, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, no_crashes, faults_effective,
+      traffic]
+    skipped: [log_matching, leader_completeness, applied_within_commit, mutual_exclusion, fencing_tokens, lock_expiry, lost_appends,
+      isolation]
+
+# The load ends with a pause of all nodes, so no recovery could be seen.
+etcd/late-fault.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [recovers_within]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['too few writes after']
+
+# No write is due while the leader's disk stalls.
+etcd/leader-disk-stalls.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['no progress was required for 7.01 s']
+
+# No write is due while clients cannot reach the leader.
+etcd/leader-without-clients.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['no progress was required for 7.02 s']
+
+# A finding: the leader's clock runs three times as fast, so leases end early. Its manual allows that.
+etcd/lease-drift.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [mutual_exclusion]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again,
+      fencing_tokens, lock_expiry]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[two-holders, 19]]
+  says: ['cause: clock leader n3 200%']
+
+# A finding: after a jump back by 10 s, leases of 4 s are still held after 6.10 s.
+etcd/lease-jump.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [lock_expiry]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again,
+      mutual_exclusion, fencing_tokens]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+
+# The leader is paused while leases run. A new leader gives each its whole TTL again.
+etcd/locks-across-election.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again,
+      mutual_exclusion, fencing_tokens, lock_expiry]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+
+# The leader is killed beside locks and transactions, and nothing goes wrong.
 etcd/locks-and-transactions.tar.gz:
   exit_code: 0
   checks:
@@ -9,37 +194,897 @@ etcd/locks-and-transactions.tar.gz:
       mutual_exclusion, fencing_tokens, lock_expiry, lost_appends, isolation]
     skipped: [log_matching, leader_completeness, applied_within_commit]
 
-# The same on an overloaded machine. Only one lock was granted, so no two holders could have been seen.
-etcd/too-few-grants.tar.gz:
-  exit_code: 4
+# Two of three nodes are down for longer than the deadline, so no write is due.
+etcd/majority-down.tar.gz:
+  exit_code: 0
   checks:
     pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
-      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again,
-      lost_appends, isolation]
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit]
-    inconclusive: [mutual_exclusion, fencing_tokens, lock_expiry]
+  says: ['no progress was required for 7.23 s']
 
-# The leader is killed, and later a follower is cut off. Writes resume within 1.67 s, and the deadline is 10 s.
-raft/kill-and-partition.tar.gz:
+# A finding in 3.4.23: a leader that was paused answers a linearizable read with a stale value.
+etcd/old-reads.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, index_order, online]
+    pass: [watches, scans, integrity, one_leader_per_term, monotonic, same_state, no_crashes]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[stale-reads, 1]]
+
+# A member exits after its removal, as it should.
+etcd/removed-member.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, requests_finish, catches_up, elections_end,
+      serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['allowed after its removal']
+
+# A follower returns on an old copy, notices that, and exits. Raft does not promise to survive it.
+etcd/restored-follower.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [no_crashes, serves_again]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['after it was restored from a backup']
+
+# A restored node elects a leader that lacks committed writes. That puts keys, transactions and the later outage in doubt.
+etcd/restored-transactions.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [linearizable, lost_writes, index_order, converges, catches_up, serves_again, lost_appends, isolation]
+    pass: [watches, scans, integrity, one_leader_per_term, monotonic, same_state, no_crashes, faults_effective, traffic, recovers_within,
+      serves_clients, nodes_serve, elections_end, mutual_exclusion, fencing_tokens, lock_expiry]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['had lost committed writes']
+
+# A store file with the built-in client and no observer. Nothing fails, and the checks that need roles are skipped.
+etcd/short-store-file.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges]
+
+# A round trip between nodes takes longer than the clients wait, so no write is due.
+etcd/slow-links.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['no progress was required for 7.15 s']
+
+# There are too few operations for `min_acknowledged` and a p99, and only six commits.
+etcd/thin-load.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [traffic, latency, lost_appends, isolation]
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, serves_again, mutual_exclusion, fencing_tokens, lock_expiry]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+
+# With `unsafe-no-fsync`, all nodes lose their power. They then use the lost indexes for other states.
+etcd/unsynced-power-loss.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, index_order, same_state]
+    pass: [watches, scans, integrity, one_leader_per_term, monotonic, converges, no_crashes, faults_effective, traffic, recovers_within,
+      serves_clients, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[lost-writes, 48]]
+
+# WRONG, should be 1: a key was deleted behind the clients' backs. After one flipped bit, no watch is judged.
+etcd/watch-after-a-flip.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, nodes_serve, catches_up, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit, damage_noticed]
+  says: ['allowed after damage to its files', 'not judged from 2.25 s on']
+
+# Every key is overwritten, and reads may be stale, so a loss could not have been seen.
+etcd-http/overwritten-keys.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [lost_writes]
+    pass: [adapter, linearizable, linearizable_writes, integrity, one_leader_per_term, converges, no_crashes, faults_effective, traffic,
+      recovers_within, serves_clients, nodes_serve, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up]
+
+# Serializable reads may be stale, as the store file says.
+etcd-http/stale-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [adapter, lost_writes, linearizable_writes, integrity, one_leader_per_term, converges, no_crashes, faults_effective, traffic,
+      recovers_within, serves_clients, nodes_serve, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up]
+  anomalies: [[stale-reads, 32]]
+
+# A finding: without `innodb_snapshot_isolation`, two transactions replace the same value. That breaks no guarantee.
+galera/lost-updates.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, linearizable_writes]
+    pass: [lost_writes, integrity, monotonic, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, same_state]
+  anomalies: [[lost-updates, 15]]
+
+# A finding: without `wsrep_sync_wait`, reads are stale, as its manual says.
+galera/old-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [lost_writes, linearizable_writes, integrity, monotonic, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, same_state]
+  anomalies: [[stale-reads, 3]]
+
+# Repeatable read without `innodb_snapshot_isolation` shows read skew on a single node, which it does not rule out.
+galera/one-node-read-skew.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [isolation]
+    pass: [linearizable, lost_writes, integrity, monotonic, converges, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[isolation, 23]]
+
+# A finding: no primary component forms again, so no write succeeds for 175 s, and the restarted node exits.
+galera/slow-leave.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [no_crashes, recovers_within, serves_clients, serves_again]
+    inconclusive: [lost_writes, converges, faults_effective, traffic]
+    pass: [linearizable, integrity, monotonic, nodes_serve, catches_up]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, same_state, elections_end]
+
+# With `innodb_flush_log_at_trx_commit: 0`, a kill of all nodes takes the commits of the last moment.
+galera/unflushed-commits.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, monotonic, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 2]]
+
+# A finding: between nodes, serializable gives only snapshot isolation, as its manual says.
+galera/write-skew.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [isolation]
+    pass: [linearizable, lost_writes, integrity, monotonic, converges, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, same_state]
+  anomalies: [[isolation, 1]]
+
+# A finding: an overwritten value comes back after a partition, as it does when a command is applied twice.
+khepri/applied-twice.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, online]
+    pass: [adapter, integrity, no_crashes]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  anomalies: [[not-linearizable, 1]]
+
+# A finding: with `favor => consistency`, a former leader returns a value that was overwritten two seconds before.
+khepri/stale-consistent-reads.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, online]
+    pass: [adapter, integrity, no_crashes]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  anomalies: [[stale-reads, 2]]
+
+# Appends of failed transactions are read. The store file does not vouch for its errors, so the client may be to blame.
+lists/aborted-reads.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges]
+  says: ['`fail` may be wrong']
+
+# The store acknowledges the 32nd element of each list, and drops it.
+lists/lost-appends.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [lost_appends, isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges]
+  anomalies: [[lost-appends, 18], [isolation, 4]]
+
+# The store promises snapshot isolation, which allows write skew.
+lists/snapshot-isolation.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges]
+  anomalies: [[isolation, 17]]
+
+# The node keeps its data in memory, as its store file says, and is restarted.
+maelstrom/restart-loses-data.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 35]]
+
+# With `w: 1`, the writes of a primary that is cut off are rolled back, as its manual says.
+mongodb/rollback.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [adapter, integrity, one_leader_per_term, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
+      elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up]
+  anomalies: [[lost-writes, 17]]
+  says: ['the failover from n1 to n3']
+
+# A finding in 2.9.10: two swaps from one revision both succeed, without any fault.
+nats/lost-updates.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, index_order, linearizable_writes]
+    pass: [lost_writes, monotonic_reads, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  anomalies: [[lost-updates, 161]]
+
+# A finding: by default it syncs only now and then, so a power loss of all servers takes writes, as its manual says.
+nats/power-loss.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, index_order]
+    pass: [linearizable_writes, monotonic_reads, integrity, converges, no_crashes, faults_effective, traffic, recovers_within,
+      serves_clients, nodes_serve, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 48]]
+
+# WRONG, should be 3, for the former leader that does not catch up. A server's reads go back, but monotonic reads bind only one client.
+nats/reads-go-back.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, index_order, monotonic_reads]
+    liveness: [converges]
+    inconclusive: [faults_effective]
+    pass: [lost_writes, linearizable_writes, integrity, no_crashes, traffic, recovers_within, serves_clients, nodes_serve, catches_up,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[non-monotonic-reads, 1]]
+
+# A finding: the former leader has applied 281 of 2,031 entries when the deadline passes.
+nats/slow-rollback.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [converges]
+    pass: [linearizable, lost_writes, index_order, linearizable_writes, monotonic_reads, integrity, no_crashes, faults_effective, traffic,
+      recovers_within, nodes_serve, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+
+# A finding: a swap that was rejected while the leader's disk stalled is read.
+nats/stalled-leader.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, index_order, online]
+    pass: [linearizable_writes, monotonic_reads, integrity, no_crashes]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  anomalies: [[failed-writes-applied, 1]]
+
+# With `synchronous_commit: off`, a power loss takes the commits of the last moment.
+postgres/asynchronous-commit.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 4]]
+
+# WRONG, should be 3, for the finding that the old primary is not demoted. Its stale reads are allowed until it is, but the excuse ends at
+# 42 s, when the new primary steps down for a moment.
+postgres/clock-jump.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable]
+    liveness: [nodes_serve, catches_up]
+    inconclusive: [faults_effective]
+    pass: [lost_writes, integrity, converges, no_crashes, traffic, recovers_within, serves_clients, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[stale-reads, 141]]
+
+# A finding: replication is asynchronous, so the commits of a leader that is cut off are lost.
+postgres/failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 82]]
+  says: ['the failover from n1 to n3']
+
+# Read committed allows lost updates and read skew.
+postgres/read-committed.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [isolation]
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit]
+  anomalies: [[isolation, 3]]
+
+# A finding: Patroni exits in `create_lease` when etcd answers too slowly during its start.
+postgres/slow-start.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [converges, no_crashes, catches_up]
+    inconclusive: [faults_effective]
+    pass: [linearizable, lost_writes, integrity, traffic, recovers_within, serves_clients, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  says: ['EtcdConnectionFailed']
+
+# Repeatable read is snapshot isolation, which allows write skew.
+postgres/write-skew.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [isolation]
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again, lost_appends]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit]
+  anomalies: [[isolation, 9]]
+
+# WRONG, should be 0, as an allowed anomaly. The loss after a power cut is the finding, but the store never promised to survive one.
+pysyncobj/unsynced-journal.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes]
+    pass: [adapter, integrity, one_leader_per_term, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, elections_end, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up]
+  anomalies: [[lost-writes, 37]]
+
+# A follower reports a flipped bit, and recovers its log from the others.
+raft/damage-repaired.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, exactly_once, operator_answers, integrity, one_leader_per_term,
+      log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, no_crashes, damage_noticed,
+      faults_effective, traffic, recovers_within, serves_clients, catches_up, elections_end, serves_again]
+
+# With the planted bug M45, a leader that is cut off acknowledges writes, which are lost.
+raft/early-acknowledgement.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes, index_order, watches, scans, leader_completeness, same_state]
+    liveness: [converges, serves_again]
+    pass: [exactly_once, integrity, one_leader_per_term, log_matching, monotonic, applied_within_commit, no_crashes, faults_effective,
+      traffic, recovers_within, serves_clients, catches_up, elections_end]
+  anomalies: [[lost-writes, 7]]
+
+# The leader is killed, and writes resume within 0.19 s.
+raft/leader-killed.tar.gz:
   exit_code: 0
   checks:
     pass: [linearizable, lost_writes, index_order, watches, scans, exactly_once, operator_answers, integrity, one_leader_per_term,
       log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, no_crashes, faults_effective, traffic,
       recovers_within, serves_clients, catches_up, elections_end, serves_again]
 
-# With M14, followers apply nothing: n1 has the empty state at index 4. The run stops after four samples, too few for other invariants.
+# A fourth node joins and leaves, and writes go on.
+raft/member-joins.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, exactly_once, operator_answers, integrity, one_leader_per_term,
+      log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, no_crashes, faults_effective, traffic,
+      recovers_within, serves_clients, requests_finish, catches_up, elections_end, serves_again]
+
+# With M14, followers apply nothing: n3 has the empty state at index 4. The run stops at once, too early for the other checks.
 raft/planted-bug.tar.gz:
   exit_code: 1
   checks:
-    pass: [linearizable, integrity, no_crashes]
-    inconclusive: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit]
     violation: [same_state, online]
+    inconclusive: [linearizable, one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit]
+    pass: [watches, integrity, no_crashes]
 
-# The only server is killed at 2.05 s, without `appendonly`. All 47 lost writes were acknowledged before, as its manual allows.
-redis/allowed-loss.tar.gz:
+# The only server is killed without `appendonly`. That explains the lost writes, the lost appends and their order.
+redis/appends-lost.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, lost_appends, isolation]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 31], [lost-appends, 224], [isolation, 68]]
+
+# Bits flip in a file without checksums. Redis does not promise to survive that.
+redis/corrupt-values.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [linearizable, lost_writes, integrity]
+    pass: [converges, no_crashes, faults_effective, traffic, recovers_within, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
+      elections_end]
+  says: ['from a damaged node']
+
+# The manual allows this loss, but the scenario demands `lost_writes: none`.
+redis/demanded-writes.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 44]]
+
+# With `appendfsync: everysec`, a power loss takes the writes since the last sync.
+redis/every-second.tar.gz:
   exit_code: 0
   checks:
     not-promised: [linearizable, lost_writes]
     pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 2]]
+
+# A finding: after a failed sync and a power loss, it serves a damaged value. The scenario demands that it survives.
+redis/failed-sync.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, integrity]
+    inconclusive: [serves_again]
+    pass: [lost_writes, no_crashes, faults_effective, traffic, recovers_within, nodes_serve]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges, elections_end]
+  anomalies: [[impossible-reads, 1]]
+
+# A finding: a primary that was cut off takes writes until it is demoted, and loses them.
+redis/failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 334]]
+  says: ['the failover from n1 to n3']
+
+# A finding: a jump forward ends locks early, and the jump back makes the next ones last. Expiry follows the wall clock.
+redis/lock-jump.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [mutual_exclusion, lock_expiry]
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end,
+      fencing_tokens]
+  anomalies: [[two-holders, 4], [late-expiry, 4]]
+
+# A jump back by 10 s makes locks last. Expiry follows the wall clock.
+redis/locks-expire-late.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [lock_expiry]
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again, mutual_exclusion]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end, fencing_tokens]
+  anomalies: [[late-expiry, 4]]
+
+# The only server forgets its locks in a crash, and grants them again.
+redis/locks-lost.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, mutual_exclusion]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again,
+      lock_expiry]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end, fencing_tokens]
+  anomalies: [[lost-writes, 66], [two-holders, 4]]
+  says: ['cause: kill n1']
+
+# With `appendfsync: no`, a power loss takes what the kernel had not written.
+redis/never-synced.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 48]]
+
+# A primary that is cut off serves reads of a write that `WAIT` has not confirmed, and its successor lacks it. No acknowledged write is
+# lost.
+redis/old-primary-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
+      catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[not-linearizable, 1]]
+
+# A finding: the primary comes back empty before it is replaced, and its replicas copy it.
+redis/restart.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   anomalies: [[lost-writes, 47]]
+
+# The primary returns on an old copy, and its replicas copy it.
+redis/restored-primary.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 43]]
+
+# A kill takes the writes since the last snapshot. Later writes hide that from the final reads, but two reads show it.
+redis/snapshot-age.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[reads-of-lost-writes, 2]]
+
+# With `everysec`, syncs stall for 6.5 s before the power fails, so the loss reaches back that far.
+redis/stalled-syncs.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 110]]
+
+# With `save ""`, even an orderly stop keeps nothing.
+redis/stopped-without-snapshot.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 45]]
+
+# The primary is paused within the `settle_time` after a replica has returned, so no failover is due.
+redis/unsettled-failover.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  says: ['no progress was required for 7.01 s']
+
+# Replication is asynchronous, so the shard whose primary is cut off loses writes.
+redis-cluster/shard-failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [linearizable_writes, integrity, no_crashes, faults_effective, traffic, recovers_within, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 49]]
+
+# Every node says that it leads, before any fault, so its `status` is in doubt.
+shared/all-claim-to-lead.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [one_leader_per_term]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['calls a follower']
+
+# WRONG, should be 1: appends are dropped until 4 s, and a kill at 9 s excuses that.
+shared/appends-dropped-before-a-kill.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [lost_appends, isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-appends, 69], [isolation, 1]]
+
+# The store may lose writes if a majority crashes. Two crashes are 6 s apart, and nothing shows whether the first node had caught up.
+shared/assumed-lag.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [linearizable, lost_writes]
+    pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  says: ['had not caught up']
+
+# The client program keeps exiting, which explains the outage.
+shared/client-exits.tar.gz:
+  exit_code: 5
+  checks:
+    inconclusive: [recovers_within, serves_clients]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['the client program did not work']
+
+# WRONG, should be 0 or 4: n2 is killed while the damaged n3 still recovers, so there is no majority.
+shared/damaged-node-is-still-recovering.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [recovers_within, serves_clients, nodes_serve]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
+      catches_up, elections_end]
+
+# The digests differ, although all nodes return the same values.
+shared/digests-drift-apart.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [converges]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['returned the same values']
+
+# Each node has a digest of its own from the start, so digests show nothing.
+shared/digests-never-agree.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [converges]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['no two nodes ever had the same digest']
+
+# Reads return the text of an error, which the adapter may have taken for a value.
+shared/error-as-value.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable, integrity]
+    pass: [lost_writes, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['takes an error for a value']
+
+# The store reports no roles, and may lose writes in a failover. They were acknowledged while a node was down.
+shared/loss-without-roles.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 22]]
+
+# Writes fail while `chaos` itself is suspended again and again, so the deadline never ran undisturbed.
+shared/machine-stalls.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [recovers_within, nodes_serve]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['stalled for 1.74 s']
+
+# No write succeeds after all nodes were down, and the store file says that this takes an operator.
+shared/needs-operator.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [traffic, recovers_within, nodes_serve, serves_again]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, faults_effective, serves_clients]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up,
+      elections_end]
+  says: ['needs an operator']
+
+# One node is damaged while another is down, and no write succeeds again.
+shared/no-intact-majority.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [traffic, recovers_within, nodes_serve, serves_again]
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, faults_effective, serves_clients]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges,
+      damage_noticed, catches_up, elections_end]
+  says: ['no majority with intact files']
+
+# WRONG, should be 3: after the kill, every transaction that writes fails.
+shared/no-transaction-writes-again.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again, lost_appends, isolation]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+
+# The client says `ok` for writes to a dead node.
+shared/ok-while-down.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  says: ['from a node that was down']
+
+# WRONG, should be 0 or 4: the final reads see an old snapshot, which serializability allows. Nothing is lost.
+shared/old-snapshot-is-no-loss.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [lost_appends]
+    not-promised: [isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  anomalies: [[lost-appends, 265], [isolation, 1]]
+
+# WRONG, should be 3: no write succeeds for 10 s, and a delay of 60 ms excuses that.
+shared/outage-under-a-small-delay.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+
+# Swaps read and write in two steps, which may be the client's doing.
+shared/raced-swaps.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable]
+    pass: [lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['has overwritten a concurrent write']
+
+# The store refuses writes for over 9 s. They are too rare to time a recovery, but n1 has acknowledged none.
+shared/rare-writers.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [nodes_serve]
+    inconclusive: [recovers_within]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['write too seldom']
+
+# Refused writes take effect, and the store file does not vouch for its errors.
+shared/refused-but-applied.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable]
+    pass: [lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['took effect although refused']
+
+# WRONG, should be 0 or 4: the manual allows a loss in a failover. The limit of 2 s on its age is ours.
+shared/replica-five-seconds-behind.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes]
+    pass: [adapter, integrity, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 38]]
+
+# WRONG, should be 1: swaps ignore their condition until 4 s, and a kill at 9 s excuses that.
+shared/swaps-before-a-kill.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable]
+    pass: [adapter, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-updates, 4]]
+
+# WRONG, should be 1: n1 and n2 grant locks that are held, and a flipped bit on n3 puts that in doubt.
+shared/two-holders-after-a-flip.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [mutual_exclusion]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again, fencing_tokens, lock_expiry]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
+      catches_up, elections_end]
+
+# A key is absent and then has its old value again, so `absent` may stand for an error.
+shared/wrong-absent.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable]
+    pass: [lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['had its old value again']
+
+# Swaps get `mismatch` although the value fits, so that may stand for an error.
+shared/wrong-mismatch.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable]
+    pass: [lost_writes, integrity, converges, no_crashes, traffic, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['although its key held the expected value']
+
+# Every node takes writes, so they may differ for good, as its manual says.
+tarantool/divergence.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, converges]
+    pass: [adapter, linearizable_writes, integrity, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[divergence, 1], [lost-writes, 7]]
+
+# The only master is down for longer than the deadline, and the store has no failover.
+tarantool/no-failover.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [adapter, linearizable, lost_writes, integrity, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up,
+      elections_end]
+  says: ['no progress was required for 7.48 s']
+
+# A finding: after a restart, a power loss takes acknowledged writes, although `wal_mode` is `fsync`.
+tarantool/unsynced-log.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes]
+    pass: [adapter, integrity, no_crashes, faults_effective, traffic, recovers_within, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, converges, elections_end]
+  anomalies: [[lost-writes, 123]]
+
+# Writes that got a 503 take effect. The verdict quotes the rule that calls them failed.
+tiny/lying-error.tar.gz:
+  exit_code: 4
+  checks:
+    inconclusive: [adapter, linearizable]
+    pass: [lost_writes, integrity, one_leader_per_term, converges, no_crashes, traffic, serves_again]
+    skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
+  says: ['`HTTP 503: error: not applied`, which is `fail` by tiny.yaml:29']
+
+# A primary that was cut off commits transactions until it is demoted, and loses them.
+valkey/appends-in-failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, lost_appends, isolation]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 319], [lost-appends, 610], [isolation, 244]]
+
+# A finding, as for Redis: a primary that was cut off takes writes until it is demoted, and loses them.
+valkey/failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 332]]
+
+# A finding: a follower that is killed just after it has created a log file never starts again.
+zookeeper/empty-log.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [converges, no_crashes, serves_again]
+    inconclusive: [faults_effective]
+    pass: [linearizable, lost_writes, index_order, integrity, monotonic, same_state, traffic, recovers_within, serves_clients, nodes_serve,
+      catches_up]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, elections_end]
+  says: ['EOFException']
+
+# A finding: acknowledged writes are lost when nodes are killed in turn.
+zookeeper/interrupted-sync.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes, index_order, monotonic_reads, same_state]
+    liveness: [converges]
+    inconclusive: [serves_again]
+    pass: [linearizable_writes, integrity, monotonic, no_crashes, faults_effective, traffic]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[lost-writes, 39]]
+
+# A finding: reads are local, and so may be stale, as its manual says.
+zookeeper/old-reads.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, index_order]
+    pass: [lost_writes, linearizable_writes, monotonic_reads, integrity, monotonic, same_state, converges, no_crashes, traffic,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit]
+  anomalies: [[stale-reads, 2]]
+
+# A finding: after a stalled sync and a restart, a follower lacks acknowledged writes for good.
+zookeeper/stalled-sync.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes, index_order, same_state]
+    liveness: [converges]
+    inconclusive: [serves_again]
+    pass: [linearizable_writes, monotonic_reads, integrity, monotonic, no_crashes, faults_effective, traffic, recovers_within,
+      serves_clients, nodes_serve, catches_up]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, elections_end]
+  anomalies: [[lost-writes, 27]]

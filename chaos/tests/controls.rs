@@ -69,6 +69,43 @@ fn results_are_kept_and_held_to_the_table_as_it_is_now() {
 }
 
 #[test]
+fn kept_records_are_judged_again_without_their_store() {
+    let scratch = Scratch::new();
+    let check = |code, said: &str| {
+        let printed = controls(&scratch, "--rejudge", code);
+        assert!(printed.contains(said), "{printed}");
+    };
+    let program = scratch.folder.path().join("node");
+    std::os::unix::fs::symlink("/bin/false", &program).unwrap();
+    let entry = "{ scenarios: [stopped-in-order], verdicts: [error, pass], reason: It exits. }";
+    write_table(&scratch, program.to_str().unwrap(), entry);
+    check(2, "has no run");
+    controls(&scratch, "--store mine --scenario stopped-in-order", 0);
+    let cell = scratch.out().join("mine/stopped-in-order");
+    fs::remove_dir_all(cell.join("1")).unwrap();
+    fs::remove_file(&program).unwrap();
+    check(0, "1 run: 1 unchanged");
+
+    write_table(&scratch, program.to_str().unwrap(), "");
+    check(1, "1 unchanged, 0 changed, 0 not judged; 1 cell mismatched");
+    write_table(&scratch, "another", "");
+    check(4, "not held to the table");
+    // A change counts even if the table accepts both verdicts.
+    write_table(&scratch, program.to_str().unwrap(), entry);
+    let (record, pass) = (
+        cell.join("1.tar.gz"),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/records/raft/leader-killed.tar.gz"),
+    );
+    fs::copy(pass, &record).unwrap();
+    check(1, "pass\n  was:      error");
+    check(1, "1 changed, 0 not judged; 0 cells mismatched");
+    fs::write(&record, "no archive").unwrap();
+    check(5, "damaged");
+    fs::remove_file(&record).unwrap();
+    check(4, "no record");
+}
+
+#[test]
 fn shards_cover_all_cells_and_a_seed_decides_a_sample() {
     let scratch = Scratch::new();
     write_table(&scratch, "false", "");

@@ -69,7 +69,7 @@ fn a_packed_run_has_nothing_of_its_machine() {
         echo stored > \"$1/rows\"; exit 3";
     fs::write(home.join("dies"), script).unwrap();
     let store = "name: mine\nports: [api]\nclient: { builtin: redis }\n\
-        node:\n  command: [sh, '{here}/dies', '{data}', '{api}']\n  env:\n    DB_PASSWORD: SeCrEt99\n\
+        node:\n  command: [sh, '{here}/dies', '{data}', '{api}', --token,\n    SeCrEt77]\n  env:\n    DB_PASSWORD: SeCrEt99\n\
         settings: { cookie: '' }\nsetup: { command: [echo, a], keep: { cookie: {} } }\n";
     fs::write(home.join("mine.yaml"), store).unwrap();
     scratch.write("name: a\nduration: 5s\ncluster: { nodes: 1, target: private plans/mine.yaml }\n");
@@ -84,7 +84,7 @@ fn a_packed_run_has_nothing_of_its_machine() {
     );
     GzDecoder::new(file).read_to_end(&mut content).unwrap();
     let content = text(&content).replace("host=localhost", "");
-    assert!(content.contains("run/nodes/n1/log"));
+    assert!(content.contains("run/nodes/n1/log") && content.contains("/masked/chaos"));
     let host = format!(
         "host={};",
         fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim()
@@ -101,6 +101,35 @@ fn a_packed_run_has_nothing_of_its_machine() {
         env!("CARGO_BIN_EXE_chaos"),
     ] {
         assert!(!content.contains(private), "{private} is in {content}");
+    }
+}
+
+#[test]
+fn a_packed_run_names_no_file_outside_itself() {
+    let scratch = stale_reads();
+    let (outside, file) = (
+        scratch.write("private: words"),
+        scratch.out().join("scenario.yaml"),
+    );
+    let scenario = fs::read_to_string(&file).unwrap();
+    for target in [
+        outside.clone(),
+        format!("{{ recorded: {{ path: a.yaml, copy: {outside} }} }}"),
+    ] {
+        fs::write(
+            &file,
+            scenario.replace("target: raft", &format!("target: {target}")),
+        )
+        .unwrap();
+        let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), flate2::Compression::fast()));
+        archive.append_dir_all("run", scratch.out()).unwrap();
+        let bytes = archive.into_inner().unwrap().finish().unwrap();
+        fs::write(scratch.folder.path().join("run.tar.gz"), bytes).unwrap();
+        let said = run(&scratch, "check run.tar.gz", 2);
+        assert!(
+            said.contains("outside itself") && !said.contains("private"),
+            "{said}"
+        );
     }
 }
 

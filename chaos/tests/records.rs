@@ -1,15 +1,21 @@
-//! Each packed run in `chaos/records` has exactly the verdict that `verdicts.yaml` gives it.
+//! The packed runs in `chaos/records`. Each has exactly the verdict that `verdicts.yaml` gives it, and some are judged on other terms too.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use flate2::read::GzDecoder;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use crate::runs::chaos;
+use crate::runs::{Scratch, chaos, printed, text};
+
+const RECORDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/records");
+/// Every clone of the repository has all records.
+const BYTES_MAX: u64 = 10_000_000;
 
 /// A verdict without its sentences.
-#[derive(Debug, Default, PartialEq, Deserialize)]
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Summary {
     exit_code: Option<i32>,
@@ -17,46 +23,209 @@ struct Summary {
     checks: BTreeMap<String, Vec<String>>,
     /// The kind and the count of each.
     anomalies: Vec<(String, u64)>,
+    /// Phrases of the verdict that name an excuse, which a status alone does not.
+    says: Vec<String>,
 }
 
-fn judged(record: &Path) -> Summary {
+/// The summary of a record, with those of these phrases that its verdict has.
+fn judged(record: &Path, phrases: &[String]) -> Summary {
     let output = chaos(&["check", "--json"]).arg(record).output().unwrap();
-    let verdict: serde_json::Value =
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-    let word = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
+    let json = text(&output.stdout);
+    let verdict: Value = serde_json::from_str(&json).unwrap_or_else(|_| panic!("{record:?}: {output:?}"));
+    let word = |value: &Value| value.as_str().unwrap().to_owned();
     let mut summary = Summary {
         exit_code: output.status.code(),
+        says: phrases
+            .iter()
+            .filter(|phrase| json.contains(*phrase))
+            .cloned()
+            .collect(),
         ..Summary::default()
     };
     for check in verdict["checks"].as_array().unwrap() {
-        summary
-            .checks
-            .entry(word(&check["status"]))
-            .or_default()
-            .push(word(&check["name"]));
+        let names = summary.checks.entry(word(&check["status"])).or_default();
+        names.push(word(&check["name"]));
     }
     for anomaly in verdict["anomalies"].as_array().into_iter().flatten() {
-        summary
-            .anomalies
-            .push((word(&anomaly["kind"]), anomaly["count"].as_u64().unwrap()));
+        let count = anomaly["count"].as_u64().unwrap();
+        summary.anomalies.push((word(&anomaly["kind"]), count));
     }
     summary
 }
 
-#[test]
-fn every_record_has_its_one_verdict() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("records");
-    let mut expected: BTreeMap<String, Summary> =
-        serde_yaml::from_slice(&fs::read(root.join("verdicts.yaml")).unwrap()).unwrap();
-    let entries = |directory: &Path| {
+fn all_records() -> Vec<PathBuf> {
+    let entries = |directory: PathBuf| {
         fs::read_dir(directory)
             .unwrap()
             .map(|entry| entry.unwrap().path())
     };
-    let stores = entries(&root).filter(|path| !path.ends_with("verdicts.yaml"));
-    for record in stores.flat_map(|store| entries(&store)) {
-        let name = record.strip_prefix(&root).unwrap().to_str().unwrap();
-        assert_eq!(Some(judged(&record)), expected.remove(name), "{name}");
+    let stores = entries(RECORDS.into()).filter(|path| path.is_dir());
+    stores.flat_map(entries).collect()
+}
+
+#[test]
+fn every_record_has_its_one_verdict() {
+    let table = fs::read(Path::new(RECORDS).join("verdicts.yaml")).unwrap();
+    let mut table: BTreeMap<String, Summary> = serde_yaml::from_slice(&table).unwrap();
+    let mut differences = String::new();
+    for record in all_records() {
+        let name = record.strip_prefix(RECORDS).unwrap().to_str().unwrap();
+        let expected = table.remove(name).unwrap_or_default();
+        let found = judged(&record, &expected.says);
+        if found != expected {
+            let [expected, found] = [expected, found].map(|one| serde_json::to_string(&one).unwrap());
+            differences += &format!("{name}\n  expected: {expected}\n  found:    {found}\n");
+        }
     }
-    assert!(expected.is_empty(), "these have no record: {:?}", expected.keys());
+    assert!(differences.is_empty(), "{differences}");
+    assert!(table.is_empty(), "these have no record: {:?}", table.keys());
+}
+
+#[test]
+fn the_records_are_small() {
+    let bytes: u64 = all_records()
+        .iter()
+        .map(|record| record.metadata().unwrap().len())
+        .sum();
+    assert!(bytes <= BYTES_MAX, "{bytes}");
+}
+
+/// A record as a run folder, which a test may alter.
+struct Unpacked(Scratch);
+
+impl Unpacked {
+    fn of(name: &str) -> Unpacked {
+        let (scratch, file) = (Scratch::new(), File::open(format!("{RECORDS}/{name}.tar.gz")));
+        let mut archive = tar::Archive::new(GzDecoder::new(file.unwrap()));
+        archive.unpack(&scratch.folder).unwrap();
+        Unpacked(scratch)
+    }
+
+    fn edit(&self, file: &str, change: impl FnOnce(&str) -> String) {
+        let path = self.0.out().join(file);
+        fs::write(&path, change(&fs::read_to_string(&path).unwrap())).unwrap();
+    }
+
+    fn remove(&self, file: &str) {
+        fs::remove_file(self.0.out().join(file)).unwrap();
+    }
+
+    #[track_caller]
+    fn gives(&self, flags: &[&str], code: i32, phrase: &str) {
+        let output = chaos(&["check"]).arg(self.0.out()).args(flags).output();
+        let said = printed(&output.unwrap(), code);
+        assert!(said.contains(phrase), "{said}");
+    }
+}
+
+#[test]
+fn refusals_of_a_lock_that_are_made_grants_are_a_violation() {
+    let run = Unpacked::of("etcd/locks-and-transactions");
+    run.edit("locks.jsonl", |history| {
+        history.replace(r#""type":"refused""#, r#""type":"granted","ttl":2000000000"#)
+    });
+    run.gives(&[], 1, "VIOLATION    mutual_exclusion");
+    run.remove("facts.json");
+    run.gives(&[], 1, "copied from verdict.json");
+}
+
+/// No record violates these checks by itself.
+#[test]
+fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
+    let (etcd, raft) = ("etcd/locks-and-transactions", "raft/damage-repaired");
+    for (name, file, after, added, check) in [
+        (etcd, "locks.jsonl", r#""token":"#, "99", "fencing_tokens"),
+        (
+            raft,
+            "facts.json",
+            r#""unreported_damage": ["#,
+            r#""n3""#,
+            "damage_noticed",
+        ),
+    ] {
+        let run = Unpacked::of(name);
+        run.edit(file, |text| text.replacen(after, &format!("{after}{added}"), 1));
+        run.gives(&[], 1, &format!("VIOLATION    {check}"));
+    }
+    for (field, check) in [("term", "monotonic"), ("applied", "applied_within_commit")] {
+        let run = Unpacked::of(raft);
+        run.edit("timeline.json", |text| {
+            let mut timeline: Value = serde_json::from_str(text).unwrap();
+            timeline["samples"][60][field] = 9999.into();
+            timeline.to_string()
+        });
+        run.gives(&[], 1, &format!("VIOLATION    {check}"));
+    }
+}
+
+#[test]
+fn a_record_without_its_scenario_is_no_pass() {
+    let run = Unpacked::of("etcd/locks-and-transactions");
+    run.remove("scenario.yaml");
+    run.gives(&[], 4, "scenario.yaml is missing");
+}
+
+#[test]
+fn a_shorter_deadline_accuses_a_real_recovery() {
+    Unpacked::of("etcd/locks-and-transactions").gives(
+        &["--recovers-within", "500ms"],
+        3,
+        "LIVENESS     recovers_within",
+    );
+}
+
+#[test]
+fn a_deadline_beyond_what_a_run_has_waited_is_inconclusive() {
+    Unpacked::of("nats/slow-rollback").gives(&["--converges", "10m"], 4, "inconclusive converges");
+}
+
+#[test]
+fn an_allowed_anomaly_is_a_violation_if_more_is_demanded() {
+    Unpacked::of("lists/snapshot-isolation").gives(&["--strict"], 1, "VIOLATION    isolation");
+}
+
+#[test]
+fn stale_reads_are_a_violation_unless_the_store_file_allows_them() {
+    let run = Unpacked::of("etcd-http/stale-reads");
+    run.edit("store.yaml", |file| {
+        file.split_once("guarantees:").unwrap().0.to_owned()
+    });
+    run.gives(&[], 1, "VIOLATION    linearizable");
+}
+
+#[test]
+fn an_error_that_lies_is_a_violation_if_the_store_file_vouches_for_it() {
+    let run = Unpacked::of("tiny/lying-error");
+    run.edit("store.yaml", |file| format!("{file}trust_errors: true\n"));
+    run.gives(&[], 1, "VIOLATION    linearizable");
+}
+
+#[test]
+fn a_violation_beside_a_panic_is_an_error() {
+    let run = Unpacked::of("raft/early-acknowledgement");
+    run.edit("facts.json", |facts| {
+        facts.replace(r#""panic": null"#, r#""panic": { "message": "lost" }"#)
+    });
+    run.gives(&[], 5, "this may explain");
+}
+
+/// The load is recorded in batches. Watches, scans and strong reads are recorded at once, so they are ahead when a run is killed.
+#[test]
+fn a_killed_run_is_not_accused_of_the_writes_that_it_has_not_recorded() {
+    const FIRST_OTHER_CLIENT: u64 = 1 << 40;
+    for name in ["raft/leader-killed", "etcd/majority-down", "zookeeper/old-reads"] {
+        let run = Unpacked::of(name);
+        run.edit("history.jsonl", |history| {
+            let is_recorded = |line: &&str| {
+                let event: Value = serde_json::from_str(line).unwrap();
+                let is_of_load = event["process"].as_u64() < Some(FIRST_OTHER_CLIENT);
+                event["time"].as_u64() < Some(if is_of_load { 1_000_000_000 } else { 2_000_000_000 })
+            };
+            history.split_inclusive('\n').filter(is_recorded).collect()
+        });
+        for file in ["facts.json", "timeline.json", "verdict.json"] {
+            run.remove(file);
+        }
+        run.gives(&[], 4, "killed before its verdict");
+    }
 }

@@ -92,7 +92,6 @@ fn assert_checks(folder: &TempDir, code: i32, expected: &[(&str, &str)]) {
 #[test]
 fn runs_with_transactions_locks_and_answers_are_judged_again() {
     let etcd = copy_of("etcd");
-    // No program reads `locks.jsonl`: its checks come from the recorded verdict.
     assert_checks(
         &etcd,
         0,

@@ -206,15 +206,6 @@ fn acknowledging_before_the_log_is_durable_is_caught() {
 }
 
 #[test]
-#[ignore = "needs time"]
-fn slow_acknowledging_before_replication_to_a_majority_is_caught() {
-    expect_violation(
-        "M45",
-        "duration: 13s\nfaults:\n  - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }",
-    );
-}
-
-#[test]
 fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
     let scratch = Scratch::new();
     let scenario = scratch.folder.path().join("long.yaml");

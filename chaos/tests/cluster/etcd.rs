@@ -65,7 +65,10 @@ fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
             .any(|event| event.node.as_deref() == Some("n2"))
     );
     // Without its scenario, the folder does not say which store it is of, so revisions are not held to the rules of the reference store.
-    std::fs::remove_file(scratch.out().join("scenario.yaml")).unwrap();
+    // With facts, as no earlier release has, it would be an incomplete record.
+    for file in ["scenario.yaml", "facts.json"] {
+        std::fs::remove_file(scratch.out().join(file)).unwrap();
+    }
     let checked = chaos(&["check", &scratch.out().display().to_string()]).output();
     let checked = crate::runs::printed(&checked.unwrap(), 0);
     assert!(checked.contains("watches"), "{checked}");

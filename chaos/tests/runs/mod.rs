@@ -2,10 +2,12 @@
 
 pub(crate) mod toxiproxy;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::Mutex;
 
 use chaos::cluster::{Cluster, ClusterSpec};
 use chaos::proxy::FaultProxy;
@@ -84,15 +86,40 @@ pub(crate) fn assert_judged_alike(run: &Path) {
     );
 }
 
+/// The run folders in or below a directory that have a verdict.
+fn finished_runs(directory: &Path) -> Vec<PathBuf> {
+    if directory.join("verdict.json").is_file() {
+        return vec![directory.to_owned()];
+    }
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    below.flat_map(|entry| finished_runs(&entry.path())).collect()
+}
+
 /// A temporary directory for one run and its scenario.
 pub(crate) struct Scratch {
     pub(crate) folder: tempfile::TempDir,
+    /// The run folders that have given their verdict again. A test may alter them afterwards.
+    judged_again: Mutex<BTreeSet<PathBuf>>,
+}
+
+/// In the tests of clusters, every run is judged again, however it was started. The other tests also make run folders by hand.
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if env!("CARGO_CRATE_NAME") == "cluster" && !std::thread::panicking() {
+            let judged = self.judged_again.lock().unwrap();
+            let runs = finished_runs(self.folder.path()).into_iter();
+            runs.filter(|run| !judged.contains(run))
+                .for_each(|run| assert_judged_alike(&run));
+        }
+    }
 }
 
 impl Scratch {
     pub(crate) fn new() -> Scratch {
         Scratch {
             folder: tempfile::tempdir().unwrap(),
+            judged_again: Mutex::default(),
         }
     }
 
@@ -175,6 +202,7 @@ impl Scratch {
         let output = chaos(&arguments).output().unwrap();
         if is_new && has_verdict() {
             assert_judged_alike(&self.out());
+            self.judged_again.lock().unwrap().insert(self.out());
         }
         output
     }

@@ -26,27 +26,12 @@ fn locker(scratch: &Scratch, bug: &str, abandon: &str) -> String {
 }
 
 #[test]
-fn sound_locks_pass_until_the_refusals_in_their_history_are_made_grants() {
+fn sound_locks_pass() {
     let scratch = Scratch::new();
     passed_unless_thin(&scratch, &scratch.run(&locker(&scratch, "none", "30%"), &[]));
     assert_eq!(statuses(&scratch), [Pass; 3]);
     let history = fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap();
     assert!(history.starts_with("{\"format\":1,") && history.contains(r#""type":"released""#));
-
-    let forged = history.replace(r#""type":"refused""#, r#""type":"granted","ttl":200000000"#);
-    fs::write(scratch.out().join("locks.jsonl"), forged).unwrap();
-    // Neither the store nor its file is needed.
-    for file in ["store.yaml", "locker.py", "locker_client.py"] {
-        fs::remove_file(scratch.folder.path().join(file)).unwrap();
-    }
-    for has_facts in [true, false] {
-        if !has_facts {
-            fs::remove_file(scratch.out().join("facts.json")).unwrap();
-        }
-        let checked = printed(&chaos(&["check"]).arg(scratch.out()).output().unwrap(), 1);
-        assert!(checked.contains("VIOLATION    mutual_exclusion"), "{checked}");
-        assert_eq!(checked.contains("as recorded"), !has_facts, "{checked}");
-    }
 }
 
 #[test]

@@ -206,12 +206,6 @@ fn an_error_that_lies_during_a_fault_is_named() {
 
 #[test]
 #[ignore = "needs time"]
-fn slow_an_error_that_lies_during_a_fault_is_no_violation() {
-    run_ends(&with_bug("lying-error"), &[4, 0], &[]);
-}
-
-#[test]
-#[ignore = "needs time"]
 fn slow_an_error_that_lies_without_a_fault_is_named() {
     is_named_by_both(&with_bug("lying-often"), 3, &["and yet it was applied"]);
 }

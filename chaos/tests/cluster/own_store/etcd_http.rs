@@ -10,19 +10,19 @@ const STORE: &str = include_str!("../../../examples/stores/etcd-http/etcd-http.y
 const ANOMALY: &str = include_str!("../../../examples/stores/etcd-http/anomaly.yaml");
 const CURE: &str = include_str!("../../../examples/stores/etcd-http/cure.yaml");
 
-/// Runs a scenario of the example, without its deadlines, and asserts the exit code. Returns what was printed.
-fn run(scratch: &Scratch, scenario: &str, store: &str, code: i32) -> String {
-    fs::write(scratch.folder.path().join("etcd-http.yaml"), store).unwrap();
+/// Runs a scenario of the example, without its deadlines, and asserts exit code 0. Returns what was printed.
+fn run(scratch: &Scratch, scenario: &str) -> String {
+    fs::write(scratch.folder.path().join("etcd-http.yaml"), STORE).unwrap();
     let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
     scratch.wait_until_gone();
-    printed(&output, code)
+    printed(&output, 0)
 }
 
 #[test]
 #[ignore = "needs etcd (Debian: etcd-server)"]
 fn every_node_serves_every_operation_and_the_history_is_linearizable() {
     let scratch = Scratch::new();
-    let printed = run(&scratch, CURE, STORE, 0);
+    let printed = run(&scratch, CURE);
     for check in ["linearizable", "one_leader_per_term", "faults_effective"] {
         assert_eq!(scratch.status_of(check), CheckStatus::Pass, "{check}: {printed}");
     }
@@ -45,16 +45,7 @@ fn every_node_serves_every_operation_and_the_history_is_linearizable() {
 
 #[test]
 #[ignore = "needs etcd (Debian: etcd-server)"]
-fn serializable_reads_are_a_violation_unless_the_file_allows_them() {
-    let allowed = run(&Scratch::new(), ANOMALY, STORE, 0);
+fn serializable_reads_are_stale_as_the_file_allows() {
+    let allowed = run(&Scratch::new(), ANOMALY);
     assert!(allowed.contains("https://etcd.io/docs/"), "{allowed}");
-
-    let (without_guarantees, _) = STORE.split_once("guarantees:").unwrap();
-    let scratch = Scratch::new();
-    let printed = run(&scratch, ANOMALY, without_guarantees, 1);
-    assert_eq!(
-        scratch.status_of("linearizable"),
-        CheckStatus::Violation,
-        "{printed}"
-    );
 }

@@ -41,7 +41,6 @@ BUGS = {
     "blind-cas": "a swap ignores what it expects",
     "lying-error": "a leader that steps down says 503 to the writes that are in flight",
     "lying-often": "every fifth PUT is applied, and answered with 503",
-    "lying-later": "the same, but only for the keys of a load",
     "skips": "n2 applies no change to the keys of a load",
     "hides": "after a restart, the older keys of a load are answered with 404 until the load is over",
     "mute": "n2 answers no read after a restart",
@@ -413,7 +412,7 @@ class Node:
             return Response(200, "", len(self.log) - 1)
         response = await done
         self.puts += method == "PUT"
-        lies = "lying-often" in self.bugs or ("lying-later" in self.bugs and not key.startswith("whitewater-"))
+        lies = "lying-often" in self.bugs
         return NOT_APPLIED if method == "PUT" and lies and self.puts % 5 == 0 else response
 
     async def serve_client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

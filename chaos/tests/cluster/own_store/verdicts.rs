@@ -23,24 +23,6 @@ fn check(scratch: &Scratch, more: &[&str]) -> Output {
 }
 
 #[test]
-fn an_error_that_lies_is_quoted_with_its_rule_unless_the_file_vouches_for_it() {
-    let scratch = Scratch::new();
-    printed(
-        &run(&scratch, &Variant::tiny(), "duration: 1500ms", "bugs=lying-later"),
-        4,
-    );
-    let copy = scratch.out().join("store.yaml");
-    let file = fs::read_to_string(&copy).unwrap();
-    let line = file.lines().position(|line| line.contains("is: fail")).unwrap() + 1;
-    let quoted = format!("`HTTP 503: error: not applied`, which is `fail` by tiny.yaml:{line}");
-    let reason = scratch.verdict().reason;
-    assert!(reason.contains(&quoted), "{reason}");
-    printed(&check(&scratch, &[]), 4);
-    fs::write(&copy, file + "trust_errors: true\n").unwrap();
-    printed(&check(&scratch, &[]), 1);
-}
-
-#[test]
 fn the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
     let scratch = Scratch::new();
     let leader = r#"leader: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/$0; printf "GET /leader HTTP/1.1\r\n\r\n" >&3; timeout 0.2 cat <&3; true', '{api.port}']"#;

@@ -1,6 +1,5 @@
 //! A run spares a cluster that others use, even if its own files are wrong, and shares nothing with other users of the machines.
 
-use std::fs;
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
@@ -202,7 +201,7 @@ fn a_copy_that_another_user_has_put_on_a_host_is_never_run() {
     );
 
     lab.on("h2", &format!("chown 0 {folder}"));
-    fs::remove_dir_all(scratch.out()).unwrap();
+    let scratch = Scratch::new();
     let output = lab
         .run(ALL, &scratch, &[&scenario(&scratch, short)])
         .output()

@@ -1,8 +1,7 @@
-"""One node with keys and lists in its memory, and optimistic transactions: lists.py PORT LEVEL BUG. The bugs:
+"""One node with keys and lists in its memory, and optimistic transactions: lists.py PORT BUG. The bugs:
 
-* `ignores-reads`: a commit checks only the keys that it has written, whatever the level.
+* `ignores-reads`: a commit checks only the keys that it has written.
 * `keeps-aborted`: a transaction that fails leaves its appends.
-* `drops-appends`: the 32nd element of a list is acknowledged, but not stored.
 * `sorts`: a read gives the elements in ascending order.
 """
 
@@ -12,7 +11,7 @@ import sys
 import threading
 import time
 
-PORT, LEVEL, BUG = int(sys.argv[1]), sys.argv[2], sys.argv[3]
+PORT, BUG = int(sys.argv[1]), sys.argv[2]
 values: dict[str, str] = {}
 lists: dict[str, list[str]] = {}
 mutex = threading.Lock()
@@ -23,13 +22,13 @@ def transact(steps: list[tuple[str, str | None]]) -> list[list[str]] | None:
         snapshot = {key: lists.get(key, []) for key, _ in steps}
     own, results = dict(snapshot), []
     for key, element in steps:
-        if element is not None and not (BUG == "drops-appends" and element == "32"):
+        if element is not None:
             own[key] = own[key] + [element]
         results.append(sorted(own[key]) if BUG == "sorts" else own[key])
     # So that transactions overlap.
     time.sleep(0.005)
     written = {key for key in own if own[key] != snapshot[key]}
-    checked = snapshot if written and LEVEL == "serializable" and BUG != "ignores-reads" else written
+    checked = snapshot if written and BUG != "ignores-reads" else written
     with mutex:
         is_conflict = any(lists.get(key, []) != snapshot[key] for key in checked)
         if not is_conflict or BUG == "keeps-aborted":

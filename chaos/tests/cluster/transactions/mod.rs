@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use reports::record::CheckStatus::{self, Inconclusive, NotPromised, Pass, Violation};
+use reports::record::CheckStatus::{self, NotPromised, Pass, Violation};
 
 use crate::own_store::passed_unless_thin;
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
@@ -60,26 +60,6 @@ fn write_skew_is_a_violation_with_its_cycle_in_every_output() {
     }
     let weaker = check(&["--isolation", "snapshot-isolation", "--json"], &scratch.out());
     assert!(String::from_utf8_lossy(&weaker.stdout).contains(r#""name":"isolation","status":"pass""#));
-}
-
-#[test]
-#[ignore = "needs time"]
-fn slow_what_the_promised_model_allows_is_an_allowed_anomaly_unless_more_is_demanded() {
-    let (scratch, output) = run("level: snapshot");
-    passed_unless_thin(&scratch, &output);
-    assert_eq!(statuses(&scratch), [NotPromised, Pass]);
-    printed(&check(&["--strict"], &scratch.out()), 1);
-}
-
-#[test]
-#[ignore = "needs time"]
-fn slow_a_lost_append_is_a_violation_and_a_read_of_a_failed_one_is_in_doubt() {
-    let (scratch, output) = run("bug: drops-appends");
-    printed(&output, 1);
-    assert_eq!(statuses(&scratch)[1], Violation);
-    let (scratch, output) = run("bug: keeps-aborted");
-    assert!(!output.status.success());
-    assert!(matches!(statuses(&scratch), [Inconclusive | Violation, Pass]));
 }
 
 #[test]

@@ -264,9 +264,10 @@ fn check_operations(
         .transpose()
         .map_err(|error| with_causes(&error))?;
     if folder.is_some_and(|folder| folder.file(FACTS_FILE).exists()) {
-        say!(
-            "note: {SCENARIO_FILE} is missing, so the checks that say `as recorded` are only copied from verdict.json"
+        let why = format!(
+            "{SCENARIO_FILE} is missing, so the guarantees of the store are unknown, and some checks are only copied"
         );
+        checks.insert(0, CheckName::Complete.check(CheckStatus::Inconclusive, why));
     }
     let mut judgement = recorded
         .unwrap_or_default()

@@ -12,12 +12,13 @@ use crate::cli::{print_stdout, usage_error};
 use crate::controls::{CellRun, Results, Signature};
 use crate::verdict::folder::{FACTS_FILE, judge_folder};
 
-/// The numbers of runs, and that of `mismatched` cells.
+/// The numbers of runs, and those of `mismatched` and `uncompared` cells.
 #[derive(Default)]
 struct Tally {
     unchanged: usize,
     changed: usize,
     mismatched: usize,
+    uncompared: usize,
     without_record: usize,
     unreadable: usize,
 }
@@ -55,6 +56,11 @@ impl Tally {
         results.runs.retain_mut(|run| self.judge(cell, run, folder));
         cell.set_version(results.runs.last().and_then(|run| run.inputs.version.clone()));
         let deciding = results.deciding(&cell.inputs, &cell.expected);
+        if deciding.is_none() && !results.runs.is_empty() {
+            self.uncompared += 1;
+            let why = "not held to the table, since no run decides it with the present store file, settings and seed";
+            print_stdout(format!("not run   {}", line(cell, why)));
+        }
         if let Some(run) = deciding.filter(|run| !cell.expected.matches(&run.verdict)) {
             self.mismatched += 1;
             let line = line(cell, format!("{}  [run {}]", run.verdict, run.number));
@@ -108,7 +114,7 @@ impl Tally {
         match (
             self.changed + self.mismatched,
             self.unreadable,
-            self.without_record,
+            self.without_record + self.uncompared,
         ) {
             (0, 0, 0) => Outcome::Pass,
             (0, 0, _) => Outcome::Inconclusive,

@@ -54,7 +54,9 @@ impl Mask {
         let known = [
             folder.path().canonicalize().ok(),
             env::current_dir().ok(),
-            env::current_exe().ok(),
+            env::current_exe()
+                .ok()
+                .and_then(|program| Some(program.parent()?.to_owned())),
             env::var_os("HOME").map(PathBuf::from),
             store.user_file().map(|file| file.here().to_owned()),
         ];

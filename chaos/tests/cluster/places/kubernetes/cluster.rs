@@ -10,9 +10,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tempfile::TempDir;
 
-use crate::runs::{text, wait_for_line};
+use crate::runs::{Scratch, text, wait_for_line};
 
 /// The login of the owner of the cluster, who may do everything.
 const OWNER: &str = "admin";
@@ -28,14 +27,15 @@ static TURN: Mutex<()> = Mutex::new(());
 pub(super) struct Cluster {
     /// `unshare`, which waits for the first process.
     starter: Child,
-    folder: TempDir,
+    scratch: Scratch,
     _turn: MutexGuard<'static, ()>,
 }
 
 impl Cluster {
     pub(super) fn start() -> Cluster {
         let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
-        let folder = tempfile::tempdir().unwrap();
+        let scratch = Scratch::new();
+        let folder = &scratch.folder;
         let starter = Command::new("unshare")
             .args(NAMESPACES)
             .args(["--fork", "--mount-proc", "--kill-child", "sh"])
@@ -47,7 +47,7 @@ impl Cluster {
             .unwrap();
         let mut cluster = Cluster {
             starter,
-            folder,
+            scratch,
             _turn,
         };
         let mut said = String::new();
@@ -59,7 +59,7 @@ impl Cluster {
 
     /// A shell script beside the cluster, in its directory, with this login and no other.
     fn command(&self, login: &str, script: &str) -> Command {
-        let folder = self.folder.path();
+        let folder = self.scratch.folder.path();
         let path = format!("{}:{}", programs().display(), std::env::var("PATH").unwrap());
         let mut command = Command::new("nsenter");
         command
@@ -112,7 +112,7 @@ impl Cluster {
     }
 
     pub(super) fn write(&self, file: &str, content: &str) {
-        fs::write(self.folder.path().join(file), content).unwrap();
+        fs::write(self.scratch.folder.path().join(file), content).unwrap();
     }
 
     /// Starts `chaos run`, and returns when its first fault is in force.
