@@ -147,17 +147,7 @@ pub async fn run(
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
     #[cfg(feature = "mutants")]
-    {
-        use crate::mutants::bug::Bug;
-        let mut bugs = Bug::try_of_environment().map_err(|name| {
-            NodeError::Usage(format!(
-                "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/MUTANTS.md lists them",
-                name.escape_debug()
-            ))
-        })?;
-        bugs.extend(args.mutant.iter().copied().map(Bug::from));
-        Bug::plant(&bugs);
-    }
+    plant_bugs(&args)?;
     args.check().map_err(NodeError::Usage)?;
     let token = args.admin_token_file.as_deref().map(Token::read).transpose();
     let token = token.map_err(NodeError::Usage)?;
@@ -239,6 +229,21 @@ pub async fn run(
     ];
     others.iter().flatten().for_each(tokio::task::AbortHandle::abort);
     served
+}
+
+/// Plants the bugs that the arguments and the environment name.
+#[cfg(feature = "mutants")]
+fn plant_bugs(args: &Args) -> Result<(), NodeError> {
+    use crate::mutants::bug::Bug;
+    let mut bugs = Bug::try_of_environment().map_err(|name| {
+        NodeError::Usage(format!(
+            "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/MUTANTS.md lists them",
+            name.escape_debug()
+        ))
+    })?;
+    bugs.extend(args.mutant.iter().copied().map(Bug::from));
+    Bug::plant(&bugs);
+    Ok(())
 }
 
 /// The node's task and the channels to it.

@@ -107,6 +107,43 @@ impl<'a> Lock<'a> {
     }
 }
 
+/// Why the answers of the store came too late to judge its locks, if they did.
+fn too_slow(record: &RunRecord, ttl: Nanos, grants: u64) -> Option<String> {
+    let is_timely = |one: &&LockOperation| one.is_grant() && one.completed < one.invoked + ttl;
+    let timely = record.locks.iter().filter(is_timely).count() as u64;
+    if timely < ANSWERS_MIN {
+        return Some(format!(
+            "only {timely} of {grants} grants arrived within their TTL; raise `ttl`"
+        ));
+    }
+    silence(record).map(|since| format!("no acquire of a lock was answered after {}", seconds(since)))
+}
+
+/// The status and the detail of `lock_expiry` if no lock has missed its deadline.
+fn without_late_expiry(locks: &[Lock<'_>], ttl: Nanos) -> (CheckStatus, String) {
+    let refused_for = locks.iter().map(Lock::refused_at_end).max().unwrap_or(0);
+    match locks.iter().map(Lock::expiries).sum::<u64>() {
+        _ if refused_for > REFUSED_TTLS_MAX * ttl => (
+            CheckStatus::Inconclusive,
+            format!(
+                "a lock was refused for the last {}, but faults kept deferring its deadline; leave more time after them",
+                seconds(refused_for)
+            ),
+        ),
+        0 => (
+            CheckStatus::Inconclusive,
+            "no abandoned lock was granted again; make the run longer, or `ttl` shorter".to_owned(),
+        ),
+        expiries => (
+            CheckStatus::Pass,
+            format!(
+                "{} expired, and no lock was refused after its deadline",
+                plural(expiries, "abandoned lock")
+            ),
+        ),
+    }
+}
+
 /// Adds the checks and anomalies of the scenario's locks, if it has any.
 pub(super) fn judge(
     scenario: &Scenario,
@@ -128,20 +165,10 @@ pub(super) fn judge(
     };
     let (grants, refusals) = (count(LockOperation::is_grant), count(LockOperation::is_refusal));
     let answers = format!("{} and {}", plural(grants, "grant"), plural(refusals, "refusal"));
-    let is_timely = |one: &&LockOperation| one.is_grant() && one.completed < one.invoked + ttl;
-    let timely = record.locks.iter().filter(is_timely).count() as u64;
     let is_cut_short = record.halt.is_some() || record.interrupted;
-    let too_thin = if grants.min(refusals) < ANSWERS_MIN {
-        Some(format!(
-            "too little contention for locks: {answers}; {ANSWERS_MIN} of each are needed"
-        ))
-    } else if timely < ANSWERS_MIN {
-        Some(format!(
-            "only {timely} of {grants} grants arrived within their TTL; raise `ttl`"
-        ))
-    } else {
-        silence(record).map(|since| format!("no acquire of a lock was answered after {}", seconds(since)))
-    };
+    let too_thin = (grants.min(refusals) < ANSWERS_MIN)
+        .then(|| format!("too little contention for locks: {answers}; {ANSWERS_MIN} of each are needed"))
+        .or_else(|| too_slow(record, ttl, grants));
     for (name, named) in scenario.checks.of_locks() {
         let demand = match (named.map(|named| named.value), context.demands.source(name)) {
             (Some(false), None) => continue,
@@ -167,8 +194,6 @@ pub(super) fn judge(
                     .collect()
             }
         };
-        let refused_for = locks.iter().map(Lock::refused_at_end).max().unwrap_or(0);
-        let expiries: u64 = locks.iter().map(Lock::expiries).sum();
         let (status, detail) = match (name, &too_thin) {
             (CheckName::FencingTokens, _) if !store.tokens => (
                 CheckStatus::Skipped,
@@ -191,24 +216,7 @@ pub(super) fn judge(
                 CheckStatus::Pass,
                 format!("the tokens of {} grew", plural(grants, "grant")),
             ),
-            _ if refused_for > REFUSED_TTLS_MAX * ttl => (
-                CheckStatus::Inconclusive,
-                format!(
-                    "a lock was refused for the last {}, but faults kept deferring its deadline; leave more time after them",
-                    seconds(refused_for)
-                ),
-            ),
-            _ if expiries == 0 => (
-                CheckStatus::Inconclusive,
-                "no abandoned lock was granted again; make the run longer, or `ttl` shorter".to_owned(),
-            ),
-            _ => (
-                CheckStatus::Pass,
-                format!(
-                    "{} expired, and no lock was refused after its deadline",
-                    plural(expiries, "abandoned lock")
-                ),
-            ),
+            _ => without_late_expiry(&locks, ttl),
         };
         let (check, anomaly) = report::gravest(name, &cases, grants, context)
             .unwrap_or_else(|| (name.check(status, detail), None));
