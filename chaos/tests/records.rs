@@ -201,6 +201,20 @@ fn an_error_that_lies_is_a_violation_if_the_store_file_vouches_for_it() {
 }
 
 #[test]
+fn an_interrupt_keeps_a_missed_deadline_and_invents_none() {
+    for (name, code, phrase) in [
+        ("shared/rare-writers", 3, "LIVENESS     nodes_serve"),
+        ("etcd/majority-down", 130, "no violation was found"),
+    ] {
+        let run = Unpacked::of(name);
+        run.edit("facts.json", |facts| {
+            facts.replace(r#""interrupted": false"#, r#""interrupted": true"#)
+        });
+        run.gives(&[], code, phrase);
+    }
+}
+
+#[test]
 fn a_violation_beside_a_panic_is_an_error() {
     let run = Unpacked::of("raft/early-acknowledgement");
     run.edit("facts.json", |facts| {

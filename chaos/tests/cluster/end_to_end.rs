@@ -433,7 +433,7 @@ fn a_node_with_a_corrupted_log_recovers_it_from_its_peers() {
     let scratch = Scratch::new();
     // In the second frame, right after its header of 112 bytes: acknowledged long ago.
     let code = run_with_changed_log(&scratch, |bytes| bytes[2 * 4096 + 115] ^= 0xff);
-    scratch.assert_passed(code, &format!("{:#?}", scratch.verdict()));
+    assert_eq!(code, Some(0), "{:#?}", scratch.verdict());
     let logs = fs::read_dir(scratch.out().join("nodes/n1")).unwrap().flatten();
     let logs = logs.filter(|entry| entry.path().is_file());
     let log: String = logs

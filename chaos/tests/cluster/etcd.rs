@@ -138,8 +138,5 @@ client: { builtin: etcd }
         "duration: 5s\nworkload: { rate: 100/s }\ncluster: { nodes: 1, target: short.yaml }\n",
     );
     let output = scratch.run(&file, &[]);
-    scratch.assert_passed(
-        output.status.code(),
-        &(text(&output.stdout) + &text(&output.stderr)),
-    );
+    crate::runs::printed(&output, 0);
 }

@@ -78,6 +78,33 @@ fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
 }
 
 #[test]
+fn a_run_that_decides_nothing_beside_another_is_repeated_alone_and_results_keep_their_order() {
+    let scratch = Scratch::new();
+    let scenarios = scratch.folder.path().join("nightly");
+    fs::create_dir(&scenarios).unwrap();
+    for (name, least) in [("first", 100_000), ("second", 1)] {
+        let text = format!(
+            "name: {name}\nduration: 4s\nworkload: {{ rate: 50/s, watches: 0, scans: 0, sessions: 0 }}\n\
+             checks: {{ recovers_within: false, converges: 60s, min_acknowledged: {least} }}\n"
+        );
+        fs::write(scenarios.join(name).with_extension("yaml"), text).unwrap();
+    }
+    let output = scratch.run(scenarios.to_str().unwrap(), &["--jobs", "2"]);
+    assert_eq!(output.status.code(), Some(4), "{}", all_output(&output));
+    let suite = Suite::read(&scratch.out()).unwrap().unwrap();
+    let runs = suite.runs.iter().map(|run| (run.scenario.as_str(), run.outcome));
+    assert_eq!(
+        Vec::from_iter(runs),
+        [("first", Outcome::Inconclusive), ("second", Outcome::Pass)]
+    );
+    assert!(suite.runs[0].reason.contains("repeated alone"), "{suite:?}");
+    for folder in ["first", "first.beside-others"] {
+        assert!(scratch.out().join(folder).join("verdict.json").is_file());
+    }
+    scratch.wait_until_gone();
+}
+
+#[test]
 fn fail_fast_stops_a_suite_at_its_first_failure() {
     let scratch = Scratch::new();
     let scenario = short_scenario(scratch.folder.path(), "short")

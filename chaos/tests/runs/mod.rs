@@ -150,23 +150,7 @@ impl Scratch {
         assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
         let file = self.write(&without_deadlines(scenario));
         let output = self.run_until_effective(&file, &[&["--seed", "7"], more].concat());
-        self.assert_passed(
-            output.status.code(),
-            &(text(&output.stdout) + &text(&output.stderr)),
-        );
-    }
-
-    /// Asserts that the run has passed. On a busy machine, clients may not reach the rate of the scenario; everything else has to pass.
-    pub(crate) fn assert_passed(&self, code: Option<i32>, printed: &str) {
-        if code != Some(4) {
-            assert_eq!(code, Some(0), "{printed}");
-            return;
-        }
-        for check in self.verdict().checks {
-            let is_behind = check.name == "traffic" && check.detail.contains("were never sent");
-            let is_fine = matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
-            assert!(is_fine || is_behind, "{printed}");
-        }
+        printed(&output, 0);
     }
 
     /// Repeats an inconclusive run in which a fault had no effect: on a busy machine, it may hit a cluster that still recovers from the

@@ -111,12 +111,19 @@ fn key_numbers(hunt: &Hunt) -> Markup {
         (
             "Failover time T",
             chart::or_dash(view::failover_times(hunt), |times| times),
-            "measured for each cluster".to_owned(),
+            "measured for each set of timeouts".to_owned(),
         ),
     ];
     html! {
         section.numbers aria-label="Key numbers" {
             dl { @for (name, value, detail) in numbers { div { dt { (name) } dd { strong { (value) } " " span { (detail) } } } } }
+        }
+        @if let Some(faults) = view::faults(hunt) {
+            section #pace {
+                h2 { "Pace" }
+                p { "Faults: " (faults) "." }
+                @if let Some(spent) = view::time_spent(hunt) { p { "Time spent: " (spent) "." } }
+            }
         }
     }
 }

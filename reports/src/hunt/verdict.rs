@@ -29,6 +29,12 @@ fn statements(hunt: &Hunt) -> Vec<Statement> {
     let has_violation = !statements.is_empty();
     statements.extend(hunt.error.clone().map(|error| (Outcome::Error, error)));
     statements.extend(shard_problems(&hunt.shards));
+    statements.extend((hunt.counts.unconfirmed > 0).then(|| {
+        let runs = plural(hunt.counts.unconfirmed, "run");
+        let what =
+            "missed a deadline beside other clusters, which no run alone has confirmed; hunt with fewer jobs";
+        (Outcome::Inconclusive, format!("{runs} {what}"))
+    }));
     statements.extend(match hunt.end {
         // Only a hunt that had its time is expected to have covered everything.
         HuntEnd::Time if has_violation => None,

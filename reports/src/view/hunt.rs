@@ -197,6 +197,43 @@ pub(crate) fn outcomes(hunt: &Hunt) -> String {
     counts.collect::<Vec<_>>().join(", ")
 }
 
+/// `412 proven, 1,236 an hour`.
+pub(crate) fn faults(hunt: &Hunt) -> Option<String> {
+    const HOUR: f64 = 3600e9;
+    let proven = hunt.counts.proven_faults.filter(|_| hunt.duration > 0)?;
+    let hourly = (proven as f64 * HOUR / hunt.duration as f64).round() as u64;
+    Some(format!(
+        "{} proven, {} an hour",
+        format::grouped(proven),
+        format::grouped(hourly)
+    ))
+}
+
+/// `starting 20 %, episodes 61 %, …; 2.8 jobs at a time`. Simulated runs have no such times.
+pub(crate) fn time_spent(hunt: &Hunt) -> Option<String> {
+    let times = hunt.counts.times;
+    hunt.counts
+        .proven_faults
+        .filter(|_| times.starting > 0 && hunt.duration > 0)?;
+    let parts = [
+        ("starting", times.starting),
+        ("episodes", times.episodes),
+        ("between them", times.between_episodes),
+        ("final checks", times.final_checks),
+        ("repeating alone", times.repeating),
+        ("shrinking", times.shrinking),
+    ];
+    let total: f64 = parts.iter().map(|(_, time)| *time as f64).sum();
+    let spent = parts.into_iter().filter(|(_, time)| *time > 0);
+    let shares =
+        Vec::from_iter(spent.map(|(name, time)| format!("{name} {:.0} %", 100.0 * time as f64 / total)));
+    Some(format!(
+        "{}; {:.1} jobs at a time",
+        shares.join(", "),
+        total / hunt.duration as f64
+    ))
+}
+
 /// `210 ms to 1.40 s`.
 pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
     let (shortest, longest) = hunt.counts.failover_times?;

@@ -33,6 +33,12 @@ pub(super) struct DisplayArgs {
     pub(super) color: ColorMode,
 }
 
+impl DisplayArgs {
+    pub(super) fn demands_screen(&self) -> bool {
+        matches!(self.screen, ScreenMode::On)
+    }
+}
+
 /// The display of one run.
 pub(super) struct RunDisplay {
     kind: Mutex<DisplayKind>,

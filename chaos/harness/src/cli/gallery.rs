@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::Path;
 
 use reports::internal::{GalleryJudgement, render_judged_gallery};
-use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder, Suite};
+use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder};
 use serde::Serialize;
 
 use super::run::{RunArgs, planned_runs};
@@ -13,6 +13,7 @@ use super::session::{self, PlannedRuns, SessionResult};
 use super::{print_stderr, print_stdout};
 use crate::controls::Signature;
 use crate::gallery::{ENTRIES, Entry, GalleryRun};
+use crate::runner::Finished;
 use crate::scenario::Scenario;
 
 /// An entry with its parsed scenario and the version of the installed store.
@@ -47,7 +48,8 @@ pub(super) fn run(arguments: &RunArgs) -> Result<Outcome, Box<dyn Error>> {
     if planned.is_empty() {
         return Err("none of the stores is installed in a version that has the settings".into());
     }
-    let retry = |index: usize, root: &Path, suite: &Suite| retry(arguments, possible[index], root, suite);
+    let retry =
+        |index: usize, tries, last: &Finished| is_tried_again(arguments, possible[index], tries, last);
     let result = session::run_with_retries(arguments, None, "gallery".to_owned(), planned, &retry)?;
     let (cells, judgements): (_, Vec<_>) = selected
         .iter()
@@ -127,19 +129,10 @@ fn plan(arguments: &RunArgs, one: &Selected) -> PlannedRuns {
     planned_runs(arguments, selected)
 }
 
-/// Another try with the next seed, if one is due. `--repeat` measures how often a problem shows, so it gets none.
-fn retry(arguments: &RunArgs, one: &Selected, root: &Path, suite: &Suite) -> Option<PlannedRuns> {
-    let last = suite.runs.last().filter(|_| arguments.repeat == 1)?;
-    let folder = RunFolder::open(root.join(&last.folder)).ok()?;
-    let seen = Signature::of(&folder.read_verdict().ok()??, &folder.read_anomalies().ok()?);
-    one.entry
-        .is_tried_again(one.version.as_deref(), last.number, &seen)
-        .then(|| {
-            let mut again = plan(arguments, one);
-            again.selected.label += &format!("-try-{}", last.number + 1);
-            again.seeds = vec![last.seed.wrapping_add(1)];
-            again
-        })
+/// Whether another try is due. `--repeat` measures how often a problem shows, so it gets none.
+fn is_tried_again(arguments: &RunArgs, one: &Selected, tries: u64, last: &Finished) -> bool {
+    let seen = Signature::of(last.verdict(), &last.folder.read_anomalies().unwrap_or_default());
+    arguments.repeat == 1 && one.entry.is_tried_again(one.version.as_deref(), tries, &seen)
 }
 
 fn evaluate(arguments: &RunArgs, one: &Selected, result: &SessionResult) -> (GalleryCell, GalleryJudgement) {

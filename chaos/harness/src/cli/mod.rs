@@ -22,6 +22,7 @@ mod recorded_run;
 mod replay;
 mod run;
 mod scale_args;
+mod scheduler;
 mod selection;
 mod session;
 mod shrink;

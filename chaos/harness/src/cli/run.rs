@@ -14,6 +14,7 @@ use super::gallery;
 use super::outputs::new_folder_error;
 use super::place::load_place;
 use super::scale_args::ScaleArgs;
+use super::scheduler::Jobs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};
 use super::store_args::StoreArgs;
@@ -79,10 +80,12 @@ pub(super) struct RunArgs {
     #[arg(group = "counting", help_heading = "Runs", hide_short_help = true)]
     pub(super) seeds: Option<u64>,
 
-    /// With --count-only: number of threads [default: one per processor].
-    #[arg(long, value_name = "N", requires = "counting", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    /// Number of runs at a time, or `auto`: as many as processors and memory allow.
+    ///
+    /// The default is `auto` for different scenarios on built-in stores, one per processor with --count-only, and else 1.
+    #[arg(long, value_name = "N")]
     #[arg(help_heading = "Runs", hide_short_help = true)]
-    pub(super) jobs: Option<u32>,
+    pub(super) jobs: Option<Jobs>,
 
     /// Show what is publicly known about the installed stores.
     ///
@@ -175,6 +178,23 @@ pub(super) struct RunArgs {
 }
 
 impl RunArgs {
+    /// Whether the runs need no host, server or address that serves only one at a time.
+    fn is_local(&self) -> bool {
+        self.on.is_none() && self.toxiproxy.is_none() && self.proxy_api.is_none()
+    }
+
+    /// The jobs of a suite.
+    pub(super) fn suite_jobs(&self) -> Jobs {
+        // The medians of `--repeat` are a measurement.
+        let may_overlap = self.is_local()
+            && !self.show.demands_screen()
+            && self.engine == Engine::Process
+            && self.repeat == 1
+            && !self.fail_fast;
+        self.jobs
+            .unwrap_or(if may_overlap { Jobs::Auto } else { Jobs::ONE })
+    }
+
     /// The number of runs of each scenario, if their verdicts are only counted.
     pub(super) fn counted_runs(&self) -> Option<u64> {
         self.seeds.or(self.count_only.then_some(self.repeat.into()))
@@ -187,6 +207,11 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
         return usage_error(format!(
             "error: --repeat records at most {RECORDED_RUNS_MAX} runs; for more, use --engine sim --count-only, or `chaos hunt`"
         ));
+    }
+    if !arguments.is_local() && arguments.suite_jobs() != Jobs::ONE {
+        return usage_error(
+            "error: --on, --toxiproxy and --proxy-api serve one run at a time; leave --jobs out",
+        );
     }
     // Checks everything before the first run, so that an error in the last file does not waste the time of the
     // others.

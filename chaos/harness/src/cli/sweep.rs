@@ -128,7 +128,7 @@ fn try_seeds(
 ) -> Tally {
     let mut tally = Tally::default();
     let runs = ParallelRuns {
-        jobs: arguments.jobs,
+        jobs: arguments.jobs.and_then(super::scheduler::Jobs::fixed),
         count: seeds,
         unit: "seed",
         label: &selected.label,

@@ -40,6 +40,9 @@ pub(crate) struct CellRun {
     pub(crate) seconds: u64,
     pub(crate) verdict: Signature,
     pub(crate) reason: String,
+    /// Set for a mismatch that other clusters on the machine may have caused. The cell is then run alone.
+    #[serde(default)]
+    pub(crate) is_unconfirmed: bool,
 }
 
 /// What a run depends on besides the build. Its verdict says nothing about other inputs.
@@ -87,7 +90,7 @@ impl Results {
     }
 
     /// The run that stands for the cell: the last one with these inputs, unless the same build has also given a mismatch. So trying
-    /// again cannot turn a mismatch into a match.
+    /// again cannot turn a mismatch into a match. An unconfirmed run decides nothing, and neither does an earlier one until it is repeated.
     pub(crate) fn deciding(&self, inputs: &Inputs, expected: &Expectation<'_>) -> Option<&CellRun> {
         let mut runs = self
             .runs
@@ -95,8 +98,8 @@ impl Results {
             .rev()
             .filter(|run| run.inputs == *inputs)
             .peekable();
-        let last = *runs.peek()?;
-        runs.find(|run| run.build == last.build && !expected.matches(&run.verdict))
+        let last = *runs.peek().filter(|last| !last.is_unconfirmed)?;
+        runs.find(|run| run.build == last.build && !run.is_unconfirmed && !expected.matches(&run.verdict))
             .or(Some(last))
     }
 }
@@ -163,6 +166,9 @@ mod tests {
             ("a", 0, "pass", Some(3)),
             ("b", 0, "pass", Some(5)),
             ("b", 7, "liveness", Some(5)),
+            // Beside other clusters.
+            ("b", 0, "error", None),
+            ("b", 0, "pass", Some(8)),
         ] {
             results.runs.push(CellRun {
                 number: results.runs.len() + 1,
@@ -175,6 +181,7 @@ mod tests {
                 seconds: 0,
                 verdict: Signature::written(verdict),
                 reason: String::new(),
+                is_unconfirmed: verdict == "error",
             });
             let run = results.deciding(&Inputs::default(), &expected);
             assert_eq!(run.map(|run| run.number), deciding);

@@ -11,6 +11,7 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
+use crate::testbed::FailureKind;
 use crate::verdict::folder::{Unfinished, write_record};
 use crate::verdict::{self, CheckOptions, Exploration, Judgement, RunRecord};
 
@@ -23,6 +24,8 @@ pub(crate) struct Finished {
     /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
     pub(crate) exploration: Exploration,
+    /// Whether a node has exited without a cause.
+    pub(crate) has_crash: bool,
     /// All planned faults, including the ones drawn from the seed.
     pub(crate) plan: Vec<PlannedFault>,
     /// The path of the report, unless it could not be written.
@@ -79,6 +82,12 @@ impl Finished {
             .as_ref()
             .map(|record| record.episodes.clone())
             .unwrap_or_default();
+        let has_crash = record.as_ref().is_some_and(|record| {
+            record
+                .errors
+                .crashes()
+                .any(|crash| crash.kind != FailureKind::OutOfMemory)
+        });
         let detail = add_observed(&mut results, folder, record);
         let mut finished = Finished {
             folder: folder.clone(),
@@ -86,6 +95,7 @@ impl Finished {
             anomalies,
             episodes,
             exploration,
+            has_crash,
             plan: run.scenario.expand(),
             report: None,
         };

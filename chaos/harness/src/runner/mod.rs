@@ -35,7 +35,8 @@ mod store_record;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use ::hosts::place::Inventory;
 use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
@@ -47,6 +48,7 @@ use crate::scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
 pub(crate) use self::cleanup::remove_data;
+pub(crate) use self::drive::{FAILOVERS, SLOW_FAILOVER};
 pub use self::event::RunEvent;
 pub(crate) use self::finished::Finished;
 pub(crate) use self::footprint::{WriteVolume, needs_trial_restarts};
@@ -125,6 +127,8 @@ pub(crate) struct Run<'a> {
     folder: &'a RunFolder,
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
+    /// While it is set, no further episode begins.
+    last_episode: &'a Arc<AtomicBool>,
     on_event: &'a (dyn Fn(RunEvent) + Send + Sync),
     /// See [`Executed::abort_notice`].
     abort_notice: OnceLock<String>,
@@ -232,6 +236,18 @@ pub async fn run(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
+    run_until(place, scenario, options, interrupt, &Arc::default(), on_event).await
+}
+
+/// Like [`run`]. Once `last_episode` is set, the run begins no episode but its first, and ends with all its checks.
+pub(crate) async fn run_until(
+    place: Option<&Inventory>,
+    scenario: &Scenario,
+    options: &RunOptions,
+    interrupt: watch::Receiver<bool>,
+    last_episode: &Arc<AtomicBool>,
+    on_event: &(dyn Fn(RunEvent) + Send + Sync),
+) -> Executed {
     let options = &effective_options(place, options);
     let refusal = refusal(place, scenario, options);
     // The record contains all random choices, so that the run can be repeated as it is.
@@ -255,6 +271,7 @@ pub async fn run(
         place,
         folder: &folder,
         interrupt,
+        last_episode,
         on_event,
         abort_notice: OnceLock::new(),
     };
@@ -386,6 +403,7 @@ mod tests {
             place: None,
             folder: &folder,
             interrupt: watch::channel(false).1,
+            last_episode: &Arc::default(),
             on_event: &|_| {},
             abort_notice: OnceLock::from(notice.to_owned()),
         };

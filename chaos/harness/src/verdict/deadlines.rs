@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::{Judgement, RunRecord};
 use crate::fault::{Basis, Deadline};
 use crate::scenario::Scenario;
-use crate::store::Assumption;
 use crate::syntax::{Span, Within};
 use crate::testbed::{Stall, stalled};
 
@@ -146,12 +145,9 @@ impl RunRecord {
 impl Deadlines {
     /// Says which deadline has applied, and what the waits have done to the load.
     pub(super) fn explain(&self, judgement: &mut Judgement, scenario: &Scenario, record: &RunRecord) {
-        let status = |name: CheckName| {
-            let mut checks = judgement.verdict.checks.iter();
-            checks.find(|check| check.name == name).map(|check| check.status)
-        };
-        let (recovery, traffic) = (status(CheckName::RecoversWithin), status(CheckName::Traffic));
-        if recovery.is_some_and(|status| status != CheckStatus::Liveness)
+        let mut checks = judgement.verdict.checks.iter();
+        if checks
+            .any(|check| check.name == CheckName::RecoversWithin && check.status != CheckStatus::Liveness)
             && let Some(deadline) = record.recovery_deadline(scenario)
         {
             judgement.state(&format!("note: the deadline for a recovery was {deadline}"));
@@ -161,15 +157,6 @@ impl Deadlines {
                 "note: the load was prolonged by {:.0} s, to wait for the store",
                 self.waited as f64 / 1e9
             ));
-        }
-        let counts = record.load.load.counts;
-        let is_reported = scenario.cluster.target.assumes(Assumption::SuitableScenarios)
-            && traffic != Some(CheckStatus::Pass);
-        if counts.unsent * 2 > counts.total() && recovery != Some(CheckStatus::Liveness) && !is_reported {
-            judgement.state(
-                "note: most of the load was never sent, since the clients still waited for earlier operations; the verdict is \
-                 about what was sent. Lower `workload.rate`, or raise `workload.clients`",
-            );
         }
     }
 }

@@ -25,9 +25,13 @@ pub(crate) struct Exploration {
     pub(crate) failover_time: Option<Duration>,
     /// The number of episodes that began.
     pub(crate) episodes: u64,
+    /// The number of faults with evidence of their effect.
+    pub(crate) proven_faults: u64,
     pub(crate) acknowledged: u64,
     /// The length of the load.
     pub(crate) load: Duration,
+    /// The part of the load in which steps of episodes ran.
+    pub(crate) in_episodes: Duration,
     pub(crate) situations: Reached,
     pub(crate) cells: Cells,
     /// See [`suspect`].
@@ -63,10 +67,17 @@ impl Exploration {
             failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
         };
         let reached = situations::reached(observed);
+        let length = |run: &EpisodeRun| run.ended.unwrap_or(record.load.ended).saturating_sub(run.began);
         Exploration {
             cells: cells(scenario, record, observed),
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,
+            proven_faults: record
+                .windows
+                .iter()
+                .filter(|window| window.doubt().is_none())
+                .count() as u64,
+            in_episodes: Duration::from_nanos(record.episodes.runs.iter().map(length).sum()),
             acknowledged: record.load.load.counts.ok,
             load: Duration::from_nanos(record.load.ended.saturating_sub(record.load.started)),
             situations: if scenario.cluster.target.has_shards() {

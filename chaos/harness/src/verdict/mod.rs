@@ -300,6 +300,13 @@ fn cluster_checks(
     }
     if whole_load && !record.interrupted {
         checks.extend(liveness::checks(scenario, nodes, record, measured));
+    } else if whole_load && !record.is_external {
+        // A deadline that was missed before an interrupt stays missed. In an external cluster, the run may have been aborted instead.
+        let until_then =
+            liveness::checks_until(scenario, nodes, record, measured, record.load.ended).into_iter();
+        // From the interrupt on, the run no longer pursues the requests of an operator.
+        let of_store = until_then.filter(|check| check.name != CheckName::RequestsFinish);
+        checks.extend(of_store.filter(|check| check.status == CheckStatus::Liveness));
     }
     let unread = record
         .node_reads
@@ -338,6 +345,7 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
             "interrupted; all faults were healed, and no violation was found until then".to_owned();
     }
     let (_, mut further) = record.node_reads.judge(scenario, record);
+    further.extend(validity::unsent_load(record, &judgement.verdict.checks));
     further.extend(record.probes.skipped_nodes());
     further.extend(record.other_deadlines(scenario));
     for note in notes.iter().chain(&errors.notes).chain(&further) {

@@ -250,14 +250,15 @@ fn an_error_that_repeats_is_told_once() {
 }
 
 #[test]
-fn a_run_in_which_most_operations_were_never_sent_is_inconclusive() {
+fn a_run_in_which_most_operations_were_never_sent_says_so_and_is_judged() {
     let scenario = scenario("- kill: { target: leader, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);
     record.load.load.counts.ok = 745;
-    for (unsent, status) in [(745, CheckStatus::Pass), (5300, CheckStatus::Inconclusive)] {
+    for (unsent, has_note) in [(745, false), (5300, true)] {
         record.load.load.counts.unsent = unsent;
         let check = validity::traffic(&scenario, &record, &[], &Writes::default());
-        assert_eq!(check.status, status, "{}", check.detail);
+        assert_eq!(check.status, CheckStatus::Pass, "{}", check.detail);
+        assert_eq!(validity::unsent_load(&record, &[check]).is_some(), has_note);
     }
 }
 

@@ -7,7 +7,6 @@ use super::RunRecord;
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
 use crate::scenario::{Checks, Scenario, Span};
-use crate::store::Assumption;
 
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
 pub(super) const PHASE_WRITES_MIN: usize = 10;
@@ -102,17 +101,6 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
             record::format::count(counts.ok, "operation")
         ));
     }
-    // A rate that was not chosen for this store is not held against it, and neither is the cost of the tracer.
-    let is_rate_demanded = scenario.cluster.target.assumes(Assumption::SuitableScenarios)
-        && !scenario.needs_tracer()
-        && scenario.checks.recovers_within != crate::syntax::Within::ADAPTIVE;
-    if is_rate_demanded && counts.unsent * 2 > counts.total() {
-        return inconclusive(format!(
-            "{} of {} operations were never sent; lower `workload.rate`, or raise `workload.clients`",
-            record::format::grouped(counts.unsent),
-            record::format::grouped(counts.total())
-        ));
-    }
     let silent = phases.iter().filter(|phase| {
         // A paced load does not go on after a fault that ends with it, but its last operations take a moment.
         let is_tail = record.deadlines.is_some() && phase.name == AFTER && phase.end - phase.start < TAIL_MAX;
@@ -154,6 +142,18 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
         record::format::grouped(counts.unsent)
     );
     CheckName::Traffic.check(CheckStatus::Pass, detail)
+}
+
+/// A note if the clients were too slow for most of the load, unless an outage explains that.
+pub(super) fn unsent_load(record: &RunRecord, checks: &[Check]) -> Option<String> {
+    let counts = record.load.load.counts;
+    let is_outage =
+        |check: &Check| check.name == CheckName::RecoversWithin && check.status == CheckStatus::Liveness;
+    (counts.unsent * 2 > counts.total() && !checks.iter().any(is_outage)).then(|| {
+        "most of the load was never sent, since the clients still waited for earlier operations; the verdict is about what was \
+         sent. Lower `workload.rate`, or raise `workload.clients`"
+            .to_owned()
+    })
 }
 
 /// The faults during which no client had a pending write, so that none could notice them.

@@ -22,8 +22,7 @@ pub enum Assumption {
     /// `client.builtin`.
     ExactSamples,
     /// Scenarios are written for this store. One that needs roles, watches, scans or sessions that the store lacks is refused instead of
-    /// adapted. In a scenario of your own, a run that leaves most operations unsent is inconclusive. In an external cluster, no fault is
-    /// prolonged, and a built-in client takes only its own settings.
+    /// adapted. In an external cluster, no fault is prolonged, and a built-in client takes only its own settings.
     SuitableScenarios,
     /// A write before or after the load takes at most 1 s. With episodes, both deadlines are 20 times the failover time and at least 20 s,
     /// unless the file has `recovers_within`. Random faults leave at most 10 s for the last recovery, unless the scenario has a deadline.

@@ -54,6 +54,22 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
             format!("{outcomes}; {episodes}{}", times.unwrap_or_default()),
         );
     }
+    for (label, text) in [
+        ("faults:", view::faults(hunt)),
+        ("time spent:", view::time_spent(hunt)),
+    ] {
+        text.into_iter().for_each(|text| fact(label, text));
+    }
+    coverage(hunt, &mut fact);
+    fact("page:", folder.join(HUNT_PAGE).display().to_string());
+    if let Some(command) = view::resume_command(hunt, folder) {
+        fact("resume:", command);
+    }
+    color.joined(&lines)
+}
+
+/// Gives `fact` a label and a text for each line about what the hunt has reached, and what it has not.
+fn coverage(hunt: &Hunt, fact: &mut impl FnMut(&str, String)) {
     fact("situations:", format!("{} reached", view::situations(hunt)));
     // If no situation was reached, a list of the missed ones is uninformative.
     let missed = hunt
@@ -103,11 +119,6 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
             format!("the power was cut at {cut} of {all} of operations on files"),
         );
     }
-    fact("page:", folder.join(HUNT_PAGE).display().to_string());
-    if let Some(command) = view::resume_command(hunt, folder) {
-        fact("resume:", command);
-    }
-    color.joined(&lines)
 }
 
 fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {

@@ -5,8 +5,11 @@ mod rejudge;
 mod report;
 
 use std::error::Error;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
@@ -18,6 +21,7 @@ use self::cells::{Cell, PartArgs};
 use self::report::{Origin, Report};
 use super::outputs::{folder_error, open_output};
 use super::pack::pack;
+use super::scheduler::{Jobs, Scheduler, Slot, may_be_due_to_load, needs_to_be_alone};
 use super::usage_error;
 use crate::controls::{CellFolder, CellRun, Results, Signature, Table};
 use crate::runner::{self, Engine, RunOptions};
@@ -58,6 +62,10 @@ pub(super) struct ControlArgs {
     /// Run these cells although they have a result. Their earlier mismatches stay visible.
     #[arg(long, value_enum, value_name = "CELLS")]
     again: Option<Again>,
+
+    /// Number of cells at a time, or `auto`: as many as processors and memory allow [default: auto, but store files run alone].
+    #[arg(long, value_name = "N")]
+    jobs: Option<Jobs>,
 
     /// Print the cells with what the table expects, and run nothing.
     #[arg(long, conflicts_with_all = ["budget", "again"])]
@@ -112,34 +120,35 @@ fn run(arguments: &ControlArgs, mut cells: Vec<Cell<'_>>) -> Result<Outcome, Box
             results.runs.iter().filter(|run| run.build == build).count()
         });
     }
-    super::runtime()?.block_on(async {
-        let mut controls = Controls {
-            arguments,
-            build,
-            started: Instant::now(),
-            interrupt: super::watch_for_interrupt()?,
-            report: Report::default(),
+    let runtime = super::runtime()?;
+    let controls = Controls {
+        arguments,
+        build,
+        started: Instant::now(),
+        interrupt: runtime.block_on(async { super::watch_for_interrupt() })?,
+        report: Mutex::default(),
+    };
+    let next = AtomicUsize::new(0);
+    Scheduler::new(arguments.jobs.unwrap_or(Jobs::Auto)).run(&runtime, async |slot: &mut Slot<'_>| {
+        let Some(cell) = cells.get(next.fetch_add(1, Ordering::Relaxed)) else {
+            return ControlFlow::Break(());
         };
-        let mut least = Outcome::Pass;
-        for cell in &cells {
-            if let Err(error) = controls.visit(cell).await {
-                let folder = cell.folder(&arguments.out);
-                let why = format!(
-                    "cannot use {}: {}; remove it, or name another --out",
-                    folder.display(),
-                    with_causes(&*error)
-                );
-                controls.report.add_not_run(cell, &why);
-                least = Outcome::Error;
-            }
+        if let Err(error) = controls.visit(cell, slot).await {
+            let why = format!(
+                "cannot use {}: {}; remove it, or name another --out",
+                cell.folder(&arguments.out).display(),
+                with_causes(&*error)
+            );
+            controls.report().add_error(cell, &why);
         }
-        let outcome = controls.report.finish(&arguments.out).max(least);
-        let is_interrupted = *controls.interrupt.borrow() && outcome <= Outcome::Inconclusive;
-        Ok(if is_interrupted {
-            Outcome::Interrupted
-        } else {
-            outcome
-        })
+        ControlFlow::Continue(())
+    })?;
+    let outcome = controls.report().finish(&arguments.out);
+    let is_interrupted = *controls.interrupt.borrow() && outcome <= Outcome::Inconclusive;
+    Ok(if is_interrupted {
+        Outcome::Interrupted
+    } else {
+        outcome
     })
 }
 
@@ -149,38 +158,50 @@ struct Controls<'a> {
     build: String,
     started: Instant,
     interrupt: watch::Receiver<bool>,
-    report: Report,
+    report: Mutex<Report>,
 }
 
 impl Controls<'_> {
+    fn report(&self) -> MutexGuard<'_, Report> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether no further cell may start.
+    fn is_over(&self) -> bool {
+        let budget = self.arguments.budget;
+        *self.interrupt.borrow() || budget.is_some_and(|budget| self.started.elapsed() >= budget)
+    }
+
     /// Runs a cell if that is due, and reports it.
-    async fn visit(&mut self, cell: &Cell<'_>) -> Result<(), Box<dyn Error>> {
+    async fn visit(&self, cell: &Cell<'_>, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
         let folder = cell.folder(&self.arguments.out);
         let mut results = Results::read(&folder)?;
-        let is_over = *self.interrupt.borrow()
-            || self
-                .arguments
-                .budget
-                .is_some_and(|budget| self.started.elapsed() >= budget);
-        let starts = !is_over && self.is_due(cell, &results);
+        let starts = !self.is_over() && self.is_due(cell, &results);
         if let Some(why) = cell.missing.clone().or_else(|| starts.then(|| cell.refusal())?) {
-            self.report.add_not_run(cell, &why);
+            self.report().add_not_run(cell, &why);
             return Ok(());
         }
         let mut new_run = None;
-        if starts {
+        let awaits_repetition = results.runs.last().is_some_and(|run| run.is_unconfirmed);
+        if starts && (awaits_repetition || needs_to_be_alone(cell.scenario, self.arguments.jobs)) {
+            slot.be_alone().await;
+        }
+        if starts && !self.is_over() {
             let Some(locked) = CellFolder::lock(&folder)? else {
-                self.report.add_not_run(cell, "another process is running it");
+                self.report().add_not_run(cell, "another process is running it");
                 return Ok(());
             };
             // Another process may have finished the cell before the lock was taken.
             results = Results::read(&folder)?;
-            if self.is_due(cell, &results)
-                && let Some(run) = self.execute(cell, locked.next_number(&results)).await?
-            {
-                new_run = Some(run.number);
+            let mut is_due = self.is_due(cell, &results);
+            while is_due && let Some(run) = self.execute(cell, locked.next_number(&results), slot).await? {
+                (new_run, is_due) = (Some(run.number), run.is_unconfirmed);
                 results.runs.push(run);
                 locked.write(&results)?;
+                if is_due {
+                    slot.be_alone().await;
+                    is_due = !self.is_over();
+                }
             }
         }
         let origin = Origin {
@@ -192,9 +213,9 @@ impl Controls<'_> {
         match results.deciding(&cell.inputs, &cell.expected) {
             // A kept match does not stand in for a run that was asked for.
             Some(run) if !is_left || !cell.expected.matches(&run.verdict) => {
-                self.report.add(cell, &results, run, &origin)
+                self.report().add(cell, &results, run, &origin)
             }
-            _ => self.report.left += 1,
+            _ => self.report().left += 1,
         }
         Ok(())
     }
@@ -211,7 +232,12 @@ impl Controls<'_> {
     }
 
     /// Runs a cell once. An interrupted run has no result, unless it has proved a violation.
-    async fn execute(&self, cell: &Cell<'_>, number: usize) -> Result<Option<CellRun>, Box<dyn Error>> {
+    async fn execute(
+        &self,
+        cell: &Cell<'_>,
+        number: usize,
+        slot: &Slot<'_>,
+    ) -> Result<Option<CellRun>, Box<dyn Error>> {
         let options = RunOptions {
             engine: Engine::Process,
             folder: cell.folder(&self.arguments.out).join(number.to_string()),
@@ -225,7 +251,9 @@ impl Controls<'_> {
             keep_going: false,
         };
         let (started, started_at) = (Instant::now(), rfc3339(unix_time_ms()));
-        let executed = runner::run(None, cell.scenario, &options, self.interrupt.clone(), &|_| {}).await;
+        slot.begin_run();
+        let on_event = |event| slot.follow(&event);
+        let executed = runner::run(None, cell.scenario, &options, self.interrupt.clone(), &on_event).await;
         let finished = executed.result?;
         if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
             return Ok(None);
@@ -234,13 +262,17 @@ impl Controls<'_> {
             verdict: finished.verdict().clone(),
             anomalies: finished.folder.read_anomalies()?,
         };
+        let verdict = Signature::of(&judgement.verdict, &judgement.anomalies);
         let run = CellRun {
+            is_unconfirmed: slot.had_company()
+                && may_be_due_to_load(&finished)
+                && !cell.expected.matches(&verdict),
             number,
             build: self.build.clone(),
             inputs: cell.inputs.clone(),
             started_at,
             seconds: started.elapsed().as_secs(),
-            verdict: Signature::of(&judgement.verdict, &judgement.anomalies),
+            verdict,
             reason: judgement.verdict.reason.clone(),
         };
         let record = run.record(&cell.folder(&self.arguments.out));

@@ -19,6 +19,7 @@ pub(super) struct Report {
     of_other_builds: usize,
     mismatches: Vec<String>,
     not_run: usize,
+    has_error: bool,
     /// Cells that are left to the next command. They have no line.
     pub(super) left: usize,
 }
@@ -36,6 +37,11 @@ impl Report {
     pub(super) fn add_not_run(&mut self, cell: &Cell<'_>, why: &str) {
         self.not_run += 1;
         print_stdout(format!("not run   {}", line(cell, why)));
+    }
+
+    pub(super) fn add_error(&mut self, cell: &Cell<'_>, why: &str) {
+        self.has_error = true;
+        self.add_not_run(cell, why);
     }
 
     pub(super) fn add(
@@ -92,7 +98,7 @@ impl Report {
             ),
             (
                 self.after_mismatch,
-                "matched after a mismatch with another build or other inputs",
+                "matched after a mismatch with another build, with other inputs, or beside other clusters",
             ),
             (
                 self.of_other_builds,
@@ -109,6 +115,7 @@ impl Report {
         }
         print_stdout(format!("{text}  results: {}\n", out.display()));
         match (mismatches, not_run) {
+            (0, _) if self.has_error => Outcome::Error,
             (0, 0) => Outcome::Pass,
             (0, _) => Outcome::Inconclusive,
             _ => Outcome::Violation,
@@ -142,5 +149,6 @@ fn describe(cell: &Cell<'_>, run: &CellRun, origin: &Origin<'_>) -> String {
     notes.extend((origin.new_run != Some(run.number)).then(|| "kept".to_owned()));
     notes.extend((run.build != origin.build).then(|| format!("build {:.8}", run.build)));
     notes.extend((run.inputs != cell.inputs).then(|| "other inputs".to_owned()));
+    notes.extend(run.is_unconfirmed.then(|| "beside other clusters".to_owned()));
     format!("{}  [{}]", run.verdict, notes.join(", "))
 }

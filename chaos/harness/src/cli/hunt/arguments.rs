@@ -15,6 +15,7 @@ use super::super::recorded_run::plain_arguments;
 use super::super::run::RunArgs;
 use super::super::store_args::StoreArgs;
 use super::super::{Cli, Command};
+use crate::cli::scheduler::Jobs;
 use crate::runner::Engine;
 use crate::scenario::Span;
 
@@ -34,8 +35,6 @@ Examples:
 /// Shorter hunts could not finish a run.
 const TIME_MIN: Duration = Duration::from_secs(1);
 const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The most clusters at a time.
-pub(super) const JOBS_MAX: u32 = 1024;
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -62,9 +61,11 @@ pub(in crate::cli) struct HuntArgs {
     #[arg(long, value_name = "N", help_heading = "Runs")]
     pub(super) seed: Option<u64>,
 
-    /// Number of clusters at a time [default: 1; with `--engine sim`, one per processor].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(JOBS_MAX)), help_heading = "Runs")]
-    pub(super) jobs: Option<u32>,
+    /// Number of clusters at a time, or `auto`: as many as processors and memory allow.
+    ///
+    /// The default is 1; with `--engine sim`, one per processor.
+    #[arg(long, value_name = "N", help_heading = "Runs")]
+    jobs: Option<Jobs>,
 
     /// Be the I-th of N parts of a hunt, with seeds that no other part has.
     ///
@@ -237,7 +238,7 @@ impl HuntArgs {
         if !(TIME_MIN..=TIME_MAX).contains(&self.time.0) {
             return Some(format!("error: --for {} is not between 1s and 720h", self.time));
         }
-        if self.on.is_some() && self.jobs > Some(1) {
+        if self.on.is_some() && self.jobs.is_some_and(|jobs| jobs != Jobs::ONE) {
             return Some(
                 "error: --jobs is not possible with --on, because hosts take one run at a time".to_owned(),
             );
@@ -245,10 +246,11 @@ impl HuntArgs {
         None
     }
 
-    pub(super) fn jobs(&self) -> u32 {
-        self.jobs.unwrap_or_else(|| match self.engine {
-            Engine::Process => 1,
-            Engine::Sim => super::super::parallel::processors(),
-        })
+    pub(super) fn jobs(&self) -> Jobs {
+        match (self.engine, self.jobs) {
+            (_, Some(fixed @ Jobs::Fixed(_))) => fixed,
+            (Engine::Sim, _) => Jobs::Fixed(super::super::parallel::processors()),
+            (Engine::Process, jobs) => jobs.unwrap_or(Jobs::ONE),
+        }
     }
 }

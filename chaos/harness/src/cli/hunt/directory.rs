@@ -122,7 +122,7 @@ impl Directory {
             // What does not begin with the number of a run is the user's.
             let name = folder
                 .file_name()
-                .and_then(|name| name.to_str()?.split('-').next());
+                .and_then(|name| name.to_str()?.split(['-', '.']).next());
             if name.is_some_and(|name| name.parse::<u64>().is_ok()) && !known.contains(&folder) {
                 remove(&folder)?;
             }

@@ -1,11 +1,12 @@
 //! One job of a hunt: run after run, and the shrinking of what they find.
 
 use std::error::Error;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hosts::place::Inventory;
-use record::{HuntEnd, NotShrunk, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
+use record::{HuntEnd, HuntTimes, NotShrunk, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
 
 use super::super::recorded_run::{RecordedRun, Secrets};
 use super::super::run::options;
@@ -13,7 +14,9 @@ use super::super::selection::SelectedScenario;
 use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
 use super::Hunter;
 use super::directory::{RUNS, SHRUNK};
-use super::ledger::{Ended, Entry, Search, headline};
+use super::ledger::{Confirmation, Ended, Entry, Search, headline};
+use super::processes::Ran;
+use crate::cli::scheduler::Slot;
 use crate::panics;
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
 use crate::scenario::{Scenario, Span};
@@ -48,40 +51,74 @@ pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed:
 impl Hunter<'_> {
     /// Hunts until the time is over, or the hunt has ended for another reason.
     pub(super) fn work(&self) {
-        let run = || super::super::runtime()?.block_on(self.run_all());
+        let job = async |slot: &mut Slot<'_>| {
+            self.next_task(slot).await.unwrap_or_else(|error| {
+                self.fail(&*error);
+                ControlFlow::Break(())
+            })
+        };
+        if let Err(error) = super::super::runtime().and_then(|runtime| self.scheduler.run(&runtime, job)) {
+            self.fail(&error);
+        }
         // A panic in a run must not lose the report of what the hunt has found so far.
-        let result = panics::catch(run).and_then(|result| panics::first().map_or(Ok(result), Err));
-        if let Err(error) = result.unwrap_or_else(|panic| Err(panic.into())) {
-            self.fail(&*error);
+        if let Some(panic) = panics::first() {
+            self.fail(&panic);
         }
     }
 
-    async fn run_all(&self) -> Result<(), Box<dyn Error>> {
-        while !*self.stop.borrow() {
-            let left_over = self.ledger().next_left_to_shrink();
-            if let Some((find, run)) = left_over {
-                self.shrink(find, &self.folder.path().join(run)).await?;
-                continue;
-            }
-            let Some(load) = self.time_for_load() else { break };
-            let Some((number, seed)) = self.ledger().next_run(self.elapsed()) else {
-                break;
-            };
-            self.run_one(number, seed, load).await?;
+    /// Shrinks a find that a stop has left, or else makes the next run.
+    async fn next_task(&self, slot: &mut Slot<'_>) -> Result<ControlFlow<()>, Box<dyn Error>> {
+        if *self.stop.borrow() {
+            return Ok(ControlFlow::Break(()));
         }
-        Ok(())
+        let left_over = self.ledger().next_left_to_shrink();
+        if let Some((find, run)) = left_over {
+            slot.begin_run();
+            return self
+                .shrink(find, &self.folder.path().join(run))
+                .await
+                .map(ControlFlow::Continue);
+        }
+        let next = self
+            .time_for_load()
+            .and_then(|load| Some((self.ledger().next_run(self.elapsed())?, load)));
+        match next {
+            Some(((number, seed), load)) => self
+                .run_one(number, seed, load, slot)
+                .await
+                .map(ControlFlow::Continue),
+            None => Ok(ControlFlow::Break(())),
+        }
     }
 
-    async fn run_one(&self, number: u64, seed: u64, load: Duration) -> Result<(), Box<dyn Error>> {
+    async fn run_one(
+        &self,
+        number: u64,
+        seed: u64,
+        load: Duration,
+        slot: &mut Slot<'_>,
+    ) -> Result<(), Box<dyn Error>> {
         let scenario = self.scenario(seed, load);
         let name = format!("{RUNS}/{number}");
         let folder = self.folder.path().join(&name);
-        let started = Instant::now();
-        let (verdict, exploration) = match self.arguments.engine {
-            Engine::Process => self.execute(&scenario, seed, &folder).await?,
-            Engine::Sim => sim::explore(&scenario, seed, false).await,
+        let Ran {
+            verdict,
+            exploration,
+            times,
+            confirmation,
+        } = match self.arguments.engine {
+            Engine::Process => self.run_on_processes(&scenario, seed, &folder, slot).await?,
+            Engine::Sim => {
+                let (verdict, exploration) = sim::explore(&scenario, seed, false).await;
+                Ran {
+                    verdict,
+                    exploration,
+                    times: HuntTimes::default(),
+                    confirmation: Confirmation::NotNeeded,
+                }
+            }
         };
-        if self.is_cut_short(&verdict) {
+        if self.is_cut_short(&verdict) || (confirmation == Confirmation::Missing && *self.stop.borrow()) {
             return self.leave_uncounted(number, &folder);
         }
         let ended = Ended {
@@ -91,7 +128,8 @@ impl Hunter<'_> {
             verdict: &verdict,
             exploration: &exploration,
             folder: &name,
-            took: started.elapsed(),
+            times,
+            confirmation,
             after: self.elapsed(),
         };
         let is_worth_recording = self.ledger().would_keep(&ended);
@@ -115,7 +153,13 @@ impl Hunter<'_> {
             remove(&folder)?;
         }
         match to_shrink {
-            Some(find) => self.shrink(find, &folder).await,
+            Some(find) => {
+                // A deadline that was confirmed alone is shrunk alone.
+                if verdict.outcome == Outcome::Violation {
+                    slot.share();
+                }
+                self.shrink(find, &folder).await
+            }
             None => Ok(()),
         }
     }
@@ -125,6 +169,13 @@ impl Hunter<'_> {
             duration: Span(load).into(),
             ..draw(&self.selected, self.place.as_ref(), seed)
         };
+        if self.arguments.engine == Engine::Process {
+            scenario.failover_time = self
+                .ledger()
+                .failover_times
+                .of(&scenario)
+                .map(|time| Span(time).into());
+        }
         if scenario.has_crash_points(self.place.as_ref(), &super::super::executable()) {
             self.ledger()
                 .crash_points
@@ -183,36 +234,14 @@ impl Hunter<'_> {
         }
     }
 
-    /// Runs a scenario with its record. A run that was aborted to spare its cluster ends the hunt.
-    async fn execute(
-        &self,
-        scenario: &Scenario,
-        seed: u64,
-        folder: &Path,
-    ) -> Result<(Verdict, Exploration), Box<dyn Error>> {
-        let options = options(
+    /// The options of a run, which the scenario in its folder repeats.
+    pub(super) fn options(&self, folder: &Path, seed: u64) -> std::io::Result<runner::RunOptions> {
+        options(
             &self.of_runs,
             folder.join(SCENARIO_FILE).display(),
             folder.to_owned(),
             seed,
-        )?;
-        // A simulation is not interrupted: it is short, and its verdict is known.
-        let stop = match self.arguments.engine {
-            Engine::Process => self.stop.subscribe(),
-            Engine::Sim => tokio::sync::watch::channel(false).1,
-        };
-        let executed = runner::run(self.place.as_ref(), scenario, &options, stop, &|_| {}).await;
-        if let Some(notice) = executed.abort_notice {
-            self.ledger().fail(notice);
-        }
-        let finished = executed.result?;
-        // The version of a built-in store is among the options of the hunt.
-        if scenario.cluster.target.has_user_file()
-            && let Some(store) = finished.manifest().store()
-        {
-            self.ledger().name_store(store)?;
-        }
-        Ok((finished.verdict().clone(), finished.exploration))
+        )
     }
 
     /// Simulates a run again to record it, since the same seed gives the same run.
@@ -223,7 +252,12 @@ impl Hunter<'_> {
         verdict: &Verdict,
         folder: &Path,
     ) -> Result<(), Box<dyn Error>> {
-        let (again, _) = self.execute(scenario, seed, folder).await?;
+        let options = self.options(folder, seed)?;
+        // A simulation is not interrupted: it is short, and its verdict is known.
+        let never = tokio::sync::watch::channel(false).1;
+        let again = runner::run(None, scenario, &options, never, &|_| {})
+            .await
+            .verdict()?;
         if again.outcome == verdict.outcome {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! `chaos hunt`: runs generated episodes for a given time, counts the situations that they reach, and shrinks what they find.
 //!
-//! Each job is a thread that takes the next seed, and runs it on a cluster of its own (`job`). All report to one `ledger`. The main thread
+//! Each job of the scheduler takes the next seed, and runs it on a cluster of its own (`job`). All report to one `ledger`. The main thread
 //! keeps the time, shows the `progress`, and saves the record and its page now and then.
 //!
 //! A hunt can be killed at any moment, and `start` from its record again. So the record only refers to what is complete on the disk, and
@@ -9,8 +9,10 @@
 mod arguments;
 mod crash_points;
 mod directory;
+mod failover_times;
 mod job;
 mod ledger;
+mod processes;
 mod progress;
 mod reach;
 mod start;
@@ -18,7 +20,8 @@ mod start;
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -36,6 +39,7 @@ use self::ledger::Ledger;
 use self::progress::Progress;
 use super::place::load_place;
 use super::run::RunArgs;
+use super::scheduler::{JOB_STACK_BYTES, Scheduler};
 use super::selection::{Conditions, SelectedScenario};
 use super::usage_error;
 use crate::runner::is_external;
@@ -43,11 +47,9 @@ use crate::scenario::{Faults, Generator};
 
 /// The built-in scenario that asks for the newest generator.
 const SCENARIO: &str = "episodes";
-/// A run may wait for a store that does not recover. It is interrupted a tenth of the time after the end, or at least this much.
+/// A run may wait for a store that does not recover. Its load is interrupted a tenth of the time after the end, or at least this much.
 const GRACE_MIN: Duration = Duration::from_secs(15);
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
-/// As much as a main thread has. Without optimisation, a run within a search overflows the default of 2 MiB.
-const JOB_STACK_BYTES: usize = 8 << 20;
 
 /// What the jobs of a hunt share.
 struct Hunter<'a> {
@@ -65,6 +67,9 @@ struct Hunter<'a> {
     interrupt: watch::Receiver<bool>,
     /// Ends the runs that are under way.
     stop: watch::Sender<bool>,
+    /// Set while the runs are to end after their present episodes.
+    last_episode: Arc<AtomicBool>,
+    scheduler: Scheduler,
     ledger: Mutex<Ledger>,
     /// Held while the record is written, so that an older one never replaces a newer one.
     saving: Mutex<()>,
@@ -150,6 +155,8 @@ fn hunt(
     let shrinking = arguments.time_for_shrinking(is_external(admitted.place.as_ref()));
     let hunter = Hunter {
         arguments,
+        scheduler: Scheduler::new(arguments.jobs()),
+        last_episode: Arc::default(),
         of_runs: admitted.of_runs,
         place: admitted.place,
         selected: admitted.selected,
@@ -166,15 +173,13 @@ fn hunt(
     hunter.save()?;
     hunter.mark_latest();
     thread::scope(|scope| {
-        let jobs: Vec<_> = (0..arguments.jobs())
-            .map(|_| thread::Builder::new().stack_size(JOB_STACK_BYTES))
-            .filter_map(|job| {
-                job.spawn_scoped(scope, || hunter.work())
-                    .inspect_err(|error| hunter.fail(error))
-                    .ok()
-            })
-            .collect();
-        runtime.block_on(hunter.supervise(|| jobs.iter().all(|job| job.is_finished())));
+        match thread::Builder::new()
+            .stack_size(JOB_STACK_BYTES)
+            .spawn_scoped(scope, || hunter.work())
+        {
+            Ok(jobs) => runtime.block_on(hunter.supervise(|| jobs.is_finished())),
+            Err(error) => hunter.fail(&error),
+        }
     });
     hunter.progress.finish();
     hunter.ledger().end(if *hunter.interrupt.borrow() {
@@ -238,19 +243,21 @@ impl Hunter<'_> {
         self.time.saturating_sub(self.elapsed())
     }
 
-    /// Whether the runs that are under way have had all the time that they get.
+    /// Whether the loads that are under way have had all the time that they get.
     fn is_overdue(&self) -> bool {
         self.elapsed() > self.time + (self.arguments.time.0 / 10).max(GRACE_MIN)
     }
 
-    /// Ends runs that are overdue or interrupted, shows the progress, and saves the record, until the jobs are done.
+    /// Tells the runs when to end, shows the progress, and saves the record, until the jobs are done.
     async fn supervise(&self, are_jobs_done: impl Fn() -> bool) {
         let mut saved = Instant::now();
         while !are_jobs_done() {
             tokio::time::sleep(Duration::from_millis(50)).await;
-            if *self.interrupt.borrow() || self.is_overdue() {
+            if *self.interrupt.borrow() {
                 self.stop.send_replace(true);
             }
+            let is_last = self.time_left().is_zero() || self.scheduler.is_draining();
+            self.last_episode.store(is_last, Ordering::Relaxed);
             let status = self.ledger().status();
             self.progress.show(&status);
             if saved.elapsed() > SAVE_INTERVAL {

@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 
 use super::super::planted;
 use super::super::selection::SelectedScenario;
-use super::arguments::JOBS_MAX;
 use super::{HuntArgs, reach};
+use crate::cli::scheduler::JOBS_MAX;
 use crate::scenario::{Generator, Store};
 
 /// The option that stands for the planted bugs.

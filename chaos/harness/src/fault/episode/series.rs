@@ -7,6 +7,8 @@
 //! An episode with a [`Load`](super::Load) changes the shape of the load some time before its steps, and restores it some time after them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use engine::groups::Shape;
@@ -21,6 +23,8 @@ use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
 const QUIET_WRITES: usize = 20;
+/// A quiet phase lasts `T`, but no longer than this once it has its writes.
+const QUIET_MAX: Duration = Duration::from_secs(4);
 /// Enough for the scans that a verdict needs, if the faults have left no time for them.
 const LAST_QUIET_MIN: Duration = Duration::from_millis(1500);
 
@@ -40,6 +44,8 @@ pub(crate) struct EpisodePlan {
 /// The progress of an [`EpisodePlan`].
 pub(crate) struct Series {
     pub(crate) plan: EpisodePlan,
+    /// While it is set, no episode begins but the first.
+    pub(crate) last_episode: Arc<AtomicBool>,
     stage: Stage,
     background: Option<Steps>,
     /// The index of the next episode, and how often it has run.
@@ -83,6 +89,7 @@ impl Series {
     pub(crate) fn new(plan: EpisodePlan) -> Series {
         Series {
             plan,
+            last_episode: Arc::default(),
             stage: Stage::New,
             background: None,
             upcoming: (0, 0),
@@ -240,7 +247,7 @@ impl Series {
             .try_fold(since, |since, _| next_write(since))
             .is_some();
         let length = if has_writes {
-            self.plan.failover_time
+            self.plan.failover_time.min(QUIET_MAX)
         } else {
             obligations.deadline
         };
@@ -277,6 +284,9 @@ impl Series {
 
     /// Begins the next episode that fits, or the wait before it.
     fn choose(&mut self, ended: Option<Nanos>, end: Nanos, testbed: &impl Testbed) -> Stage {
+        if self.load.is_none() && !self.record.runs.is_empty() && self.last_episode.load(Ordering::Relaxed) {
+            return self.close();
+        }
         let plan = &self.plan;
         while let Some(episode) = plan.episodes.get(self.upcoming.0) {
             let (index, repetition) = self.upcoming;

@@ -20,7 +20,9 @@ use crate::syntax::Span;
 use crate::testbed::{Injection, Processes, Testbed};
 
 /// `T` is the median of so many failovers.
-const FAILOVERS: usize = 3;
+pub(crate) const FAILOVERS: usize = 3;
+/// A first failover that takes this long is not repeated, since the timeouts of the store decide it.
+pub(crate) const SLOW_FAILOVER: Duration = Duration::from_secs(4);
 /// Shorter times say more about this machine than about the store.
 const FAILOVER_TIME_MIN: Duration = Duration::from_millis(100);
 /// The most that a failover may take, unless the store file allows more.
@@ -79,7 +81,7 @@ pub(super) async fn measure(
     };
     let tell = |what| (run.on_event)(RunEvent::Host { what });
     tell(format!(
-        "measuring the failover time T: the leader fails {FAILOVERS} times"
+        "measuring the failover time T: the leader fails up to {FAILOVERS} times"
     ));
     let has_roles = scenario.cluster.target.offers(Capability::Leader);
     let (mut times, mut is_sure) = (Vec::new(), true);
@@ -127,12 +129,12 @@ pub(super) async fn measure(
             .map_err(unsettled)?;
         writer.finish().await;
         sleep(settle_time).await;
+        if is_sure && times[0] >= SLOW_FAILOVER {
+            break;
+        }
     }
     let failover_time = typical(&times, is_sure);
-    let times: Vec<String> = times
-        .iter()
-        .map(|time| format!("{} ms", time.as_millis()))
-        .collect();
+    let times = Vec::from_iter(times.iter().map(|time| format!("{} ms", time.as_millis())));
     tell(format!(
         "T is {}; writes succeeded again after {}",
         Span(failover_time),

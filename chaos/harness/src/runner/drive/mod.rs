@@ -33,6 +33,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 pub(super) use self::failover::check_measurable;
+pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
 use self::pacing::PROLONGATION_MAX;
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::services::NodeClients;
@@ -412,6 +413,27 @@ impl Driver<'_> {
         }
     }
 
+    fn fault_runner(&self) -> FaultRunner {
+        let (scenario, seed) = (self.run.scenario, self.run.options.seed);
+        let faults = if self.run.is_external() {
+            FaultRunner::for_external_cluster(seed)
+        } else {
+            FaultRunner::new(seed)
+        };
+        let mut obligations = scenario.obligations();
+        if let (Some(obligations), Some(pacer)) = (&mut obligations, &self.pacer) {
+            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
+        }
+        let mut faults = faults
+            .with_obligations(obligations)
+            .with_episodes(scenario.episode_plan(seed));
+        faults.pacer.clone_from(&self.pacer);
+        if let Some(series) = &mut faults.episodes {
+            series.last_episode = Arc::clone(self.run.last_episode);
+        }
+        faults
+    }
+
     /// Runs the load and injects the faults.
     async fn run_load(
         &self,
@@ -447,20 +469,7 @@ impl Driver<'_> {
             }
             load
         };
-        let faults = if self.run.is_external() {
-            FaultRunner::for_external_cluster(seed)
-        } else {
-            FaultRunner::new(seed)
-        };
-        let pacer = self.pacer.as_ref();
-        let mut obligations = scenario.obligations();
-        if let (Some(obligations), Some(pacer)) = (&mut obligations, pacer) {
-            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
-        }
-        let mut faults = faults
-            .with_obligations(obligations)
-            .with_episodes(scenario.episode_plan(seed));
-        faults.pacer = pacer.cloned();
+        let (mut faults, pacer) = (self.fault_runner(), self.pacer.as_ref());
         let report = |told: FaultProgress| {
             crate::panics::planted();
             self.online.note_fault();
@@ -510,7 +519,6 @@ impl Driver<'_> {
             ended: load.last_operation_end,
         };
         let record = RunRecord {
-            // Neither an interrupted run nor an aborted one says anything about liveness.
             interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
             unsupported_checks: self.service.unsupported_checks.clone(),
             settings_in_force: self.settings_in_force.clone(),

@@ -58,8 +58,11 @@ impl Driver<'_> {
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
-        // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
-        testbed.wait_until_settled(SETTLE_TIMEOUT).await;
+        // A node that has missed its deadline is not awaited again, unless it may be a second leader, with stale final reads.
+        if record.episodes.waits.iter().all(|wait| wait.has_ended) || self.guarantees.may_fork() {
+            // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
+            testbed.wait_until_settled(SETTLE_TIMEOUT).await;
+        }
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
         let has_exact_samples = self.run.scenario.cluster.target.assumes(Assumption::ExactSamples);

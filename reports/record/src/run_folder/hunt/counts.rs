@@ -15,6 +15,16 @@ pub struct HuntCounts {
     pub episodes: u64,
     /// The number of acknowledged operations in the runs that `outcomes` counts.
     pub acknowledged: u64,
+    /// The number of faults with evidence of their effect, in the runs that reached a verdict about the store. Absent if a release before
+    /// 0.3.0 has made some of the runs.
+    #[serde(default)]
+    pub proven_faults: Option<u64>,
+    /// The number of inconclusive runs that missed a deadline beside other clusters, and not alone.
+    #[serde(default)]
+    pub unconfirmed: u64,
+    /// Where the time of the jobs went.
+    #[serde(default)]
+    pub times: HuntTimes,
     /// The shortest and the longest failover time T of a run.
     pub failover_times: Option<(Nanos, Nanos)>,
     /// How often the hunt was stopped and went on.
@@ -31,6 +41,34 @@ pub struct HuntCounts {
     /// What the generator never draws with the store and the settings of some run, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub exclusions: BTreeMap<String, String>,
+}
+
+/// The time of all jobs of a hunt on processes, by what they did.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HuntTimes {
+    /// Starting clusters, and measuring their failover time.
+    pub starting: Nanos,
+    /// The steps of episodes.
+    pub episodes: Nanos,
+    /// The rest of the loads: recoveries, probes and quiet phases.
+    pub between_episodes: Nanos,
+    /// Final reads, judging and cleaning up.
+    pub final_checks: Nanos,
+    /// Repeating runs alone, with the wait for the other jobs.
+    pub repeating: Nanos,
+    /// Shrinking finds.
+    pub shrinking: Nanos,
+}
+
+impl HuntTimes {
+    fn add(&mut self, other: HuntTimes) {
+        raise(&mut self.starting, other.starting);
+        raise(&mut self.episodes, other.episodes);
+        raise(&mut self.between_episodes, other.between_episodes);
+        raise(&mut self.final_checks, other.final_checks);
+        raise(&mut self.repeating, other.repeating);
+        raise(&mut self.shrinking, other.shrinking);
+    }
 }
 
 /// How often a situation arose in the runs that reached a verdict about the store.
@@ -83,7 +121,15 @@ impl HuntCounts {
             crash_points,
             cells,
             exclusions,
+            proven_faults,
+            unconfirmed,
+            times,
         } = other;
+        let [own, added] = [(self.proven_faults, self.runs()), (*proven_faults, other.runs())]
+            .map(|(faults, runs)| faults.or((runs == 0).then_some(0)));
+        self.proven_faults = own.zip(added).map(|(own, added)| own.saturating_add(added));
+        raise(&mut self.unconfirmed, *unconfirmed);
+        self.times.add(*times);
         for (outcome, runs) in outcomes {
             raise(self.outcomes.entry(*outcome).or_default(), *runs);
         }

@@ -10,7 +10,7 @@ use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::counts::{CrashPointCount, HuntCounts, SituationCount};
+pub use self::counts::{CrashPointCount, HuntCounts, HuntTimes, SituationCount};
 pub use self::shard::{MergedShard, Shard, ShardState};
 use super::RecordError;
 use super::folder::{read_document, write_document};

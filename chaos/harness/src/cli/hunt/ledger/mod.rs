@@ -8,20 +8,21 @@ use std::time::Duration;
 
 use record::format::{count, plural};
 use record::{
-    Cells, CheckName, CheckStatus, Checkpoint, Find, Hunt, HuntCounts, HuntEnd, HuntRun, Nanos, NotShrunk,
-    Outcome, Reproduction, SituationCount, Verdict,
+    Cells, CheckName, CheckStatus, Checkpoint, Find, Hunt, HuntCounts, HuntEnd, HuntRun, HuntTimes, Nanos,
+    NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
 };
 use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
 use super::crash_points::CrashPoints;
+use super::failover_times::FailoverTimes;
 use crate::scenario::{Generator, Scenario};
 use crate::symptom::Symptom;
 use crate::verdict::Exploration;
 
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
-/// The shortest load that is worth a run, in multiples of `T`.
-const LOAD_MIN: u32 = 15;
+/// The shortest load that is worth a run, in multiples of `T`: the quiet phase and an episode.
+const LOAD_MIN: u32 = 8;
 /// The smallest budget for shrinking. With less, not even a simulated search makes progress.
 const SHRINKING_MIN: Duration = Duration::from_secs(1);
 
@@ -35,6 +36,7 @@ pub(super) struct Ledger {
     /// The finds whose shrinking a stop has cut short, and that no job has taken yet.
     left_to_shrink: Vec<usize>,
     pub(super) crash_points: CrashPoints,
+    pub(super) failover_times: FailoverTimes,
     errors_in_a_row: u32,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
@@ -51,9 +53,21 @@ pub(super) struct Ended<'a> {
     pub(super) exploration: &'a Exploration,
     /// The run folder, relative to the directory of the hunt. Only used if the run is kept.
     pub(super) folder: &'a str,
-    pub(super) took: Duration,
+    pub(super) times: HuntTimes,
+    pub(super) confirmation: Confirmation,
     /// The time from the start of the hunt to the end of the run.
     pub(super) after: Duration,
+}
+
+/// What stands behind a deadline that a run has missed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Confirmation {
+    /// The run has missed none, or was alone.
+    NotNeeded,
+    /// It ran beside other clusters, and counts towards an earlier find of its check.
+    ByEarlierFind,
+    /// It ran beside other clusters, and its outcome is inconclusive.
+    Missing,
 }
 
 /// What to keep of a run, and whether it found something new.
@@ -86,6 +100,7 @@ impl Ledger {
                 .collect(),
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
+            failover_times: FailoverTimes::default(),
             errors_in_a_row: 0,
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             shrinking: 0,
@@ -152,13 +167,33 @@ impl Ledger {
         self.hunt.error.get_or_insert(error);
     }
 
+    /// The first find with the outcome and the check of this verdict.
+    pub(super) fn find_like(&self, verdict: &Verdict) -> Option<&Find> {
+        let symptom = Symptom::of(verdict);
+        let mut finds = self.hunt.finds.iter();
+        finds.find(|find| find.outcome == verdict.outcome && Some(&find.check) == symptom.checks.first())
+    }
+
+    fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
+        match run.confirmation {
+            Confirmation::ByEarlierFind => self.find_like(run.verdict).cloned(),
+            Confirmation::NotNeeded | Confirmation::Missing => run.find(),
+        }
+    }
+
+    /// Whether a run has failed, or missed a deadline beside others.
+    pub(super) fn has_failure(&self) -> bool {
+        let counts = &self.hunt.counts;
+        counts.unconfirmed + counts.runs_with(|outcome| outcome >= Outcome::Liveness) > 0
+    }
+
     /// Whether the record would refer to the directory of this run. If not, it never will.
     pub(super) fn would_keep(&self, run: &Ended<'_>) -> bool {
         let is_new = |find: Find| !self.hunt.finds.iter().any(|known| known.is_same(&find));
         let outcome = run.verdict.outcome;
         let is_example =
             !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
-        is_example || run.find().is_some_and(is_new)
+        is_example || run.confirmation == Confirmation::Missing || self.find_of(run).is_some_and(is_new)
     }
 
     pub(super) fn add(&mut self, run: &Ended<'_>) -> Entry {
@@ -168,8 +203,13 @@ impl Ledger {
         self.hunt.counts.add(&run.counts(&self.hunt));
         self.crash_points.learn(exploration);
         if is_decided(verdict.outcome) {
-            let overhead = nanos(run.took.saturating_sub(exploration.load));
+            let overhead = run.times.starting + run.times.final_checks;
             self.checkpoint.pace = exploration.failover_time.map(|time| (overhead, nanos(time)));
+        }
+        // A simulated run has no times.
+        let has_measured = run.scenario.failover_time.is_none() && run.times.starting > 0;
+        if let Some(time) = exploration.failover_time.filter(|_| has_measured) {
+            self.failover_times.add(run.scenario, time);
         }
         self.errors_in_a_row = if verdict.outcome == Outcome::Error {
             self.errors_in_a_row + 1
@@ -182,7 +222,7 @@ impl Ledger {
                 verdict.reason
             ));
         }
-        let new_find = run.find().and_then(|find| self.add_find(find));
+        let new_find = self.find_of(run).and_then(|find| self.add_find(find));
         if is_kept || self.hunt.runs.len() < RUNS_LISTED_MAX {
             self.hunt.runs.push(run.listed(is_kept));
         }
@@ -253,6 +293,7 @@ impl Ledger {
         find.reproduction = search.reproduction;
         self.time_for_shrinking += search.budget.saturating_sub(search.took);
         self.shrinking -= 1;
+        self.hunt.counts.times.shrinking += nanos(search.took);
         if !search.is_interrupted {
             self.checkpoint.shrinking += nanos(search.took.min(search.budget));
             self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
@@ -308,6 +349,9 @@ impl Ended<'_> {
         });
         HuntCounts {
             outcomes: [(self.verdict.outcome, 1)].into(),
+            proven_faults: Some(exploration.proven_faults * u64::from(is_decided(self.verdict.outcome))),
+            unconfirmed: (self.confirmation == Confirmation::Missing).into(),
+            times: self.times,
             episodes: exploration.episodes,
             acknowledged: exploration.acknowledged,
             failover_times: exploration.failover_time.map(|time| (nanos(time), nanos(time))),
@@ -383,7 +427,7 @@ impl Ended<'_> {
     }
 }
 
-fn nanos(time: Duration) -> Nanos {
+pub(super) fn nanos(time: Duration) -> Nanos {
     time.as_nanos() as Nanos
 }
 

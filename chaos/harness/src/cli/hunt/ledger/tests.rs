@@ -52,10 +52,19 @@ fn add(
             suspect: Some(suspect),
             failover_time: Some(SECOND),
             load: 20 * SECOND,
+            proven_faults: 7,
             ..Exploration::default()
         },
         folder: &format!("runs/{number}"),
-        took: 25 * SECOND,
+        times: HuntTimes {
+            starting: nanos(5 * SECOND),
+            ..HuntTimes::default()
+        },
+        confirmation: if (outcome, status) == UNCONFIRMED {
+            Confirmation::Missing
+        } else {
+            Confirmation::NotNeeded
+        },
         after: SECOND,
     })
 }
@@ -71,6 +80,7 @@ fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
 }
 
 const PASS: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::Pass);
+const UNCONFIRMED: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Liveness);
 const ALLOWED: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::NotPromised);
 const VIOLATION: (Outcome, CheckStatus) = (Outcome::Violation, CheckStatus::Violation);
 const INCONCLUSIVE: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Inconclusive);
@@ -261,7 +271,7 @@ fn runs_and_shrinking_keep_to_the_time() {
     add(&mut ledger, VIOLATION, 0, true);
     assert_eq!(ledger.time_for_load(30 * SECOND), Some(25 * SECOND));
     assert_eq!(
-        ledger.time_for_load(19 * SECOND),
+        ledger.time_for_load(12 * SECOND),
         None,
         "too short for its episodes"
     );
@@ -272,4 +282,34 @@ fn runs_and_shrinking_keep_to_the_time() {
     assert_eq!(ledger.begin_shrinking(0, Duration::ZERO, true), None);
     let why = NotShrunk::HuntOver;
     assert_eq!(ledger.hunt.finds[0].reproduction, Reproduction::NotTried { why });
+}
+
+#[test]
+fn a_deadline_that_was_missed_only_beside_others_is_kept_and_is_neither_a_find_nor_a_pass() {
+    let mut ledger = ledger();
+    for _ in 0..5 {
+        add(&mut ledger, PASS, 0, true);
+        assert!(add(&mut ledger, UNCONFIRMED, 0, true).is_kept);
+    }
+    ledger.end(HuntEnd::Time);
+    let hunt = ledger.record(60 * SECOND);
+    assert!(hunt.finds.is_empty() && hunt.outcome == Outcome::Inconclusive);
+    assert!(
+        hunt.reason.starts_with("5 runs missed a deadline"),
+        "{}",
+        hunt.reason
+    );
+    let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+    assert!(
+        summary.contains("35 proven, 2,100 an hour") && summary.contains("starting 100 %"),
+        "{summary}"
+    );
+}
+
+#[test]
+fn the_faults_of_a_hunt_that_an_earlier_release_began_are_unknown() {
+    let mut ledger = ledger();
+    ledger.hunt.counts.outcomes.insert(Outcome::Pass, 1);
+    add(&mut ledger, PASS, 0, true);
+    assert_eq!(ledger.hunt.counts.proven_faults, None);
 }

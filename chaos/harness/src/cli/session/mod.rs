@@ -1,25 +1,25 @@
-//! Runs scenarios one after the other, displays and records each, and summarizes them at the end.
+//! Has scenarios run (`runs`), prints and records their results in the order of the plan, and summarizes them at the end.
 //!
 //! A single run has its own directory. Several runs form a suite: one directory holds theirs and the index `suite.json`,
 //! which is rewritten after each run, so that it exists even if the suite is killed.
 
+mod runs;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use hosts::place::Inventory;
 use hosts::yaml::show_problems;
 use reports::internal::Results;
 use reports::record::{
-    DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
-    unix_time_ms,
+    DEFAULT_RUNS_ROOT, Outcome, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339, unix_time_ms,
 };
 use reports::{JudgedRun, with_causes};
 use tokio::sync::watch;
 
-use super::display::RunDisplay;
-use super::run::{RunArgs, options};
+use self::runs::{Attempt, Runs};
+use super::run::RunArgs;
 use super::selection::SelectedScenario;
 use super::{next_steps, print_stderr, print_stdout};
 use crate::runner::{self, Finished};
@@ -51,13 +51,13 @@ pub(super) fn run(
     name: String,
     entries: Vec<PlannedRuns>,
 ) -> Result<SessionResult, Box<dyn Error>> {
-    run_with_retries(arguments, place, name, entries, &|_, _, _| None)
+    run_with_retries(arguments, place, name, entries, &|_, _, _| false)
 }
 
-/// Decides on one more run of a scenario, from its index, the directory of the suite and the runs so far. That run needs its own label.
-pub(super) type Retry<'a> = &'a dyn Fn(usize, &Path, &Suite) -> Option<PlannedRuns>;
+/// Whether a scenario gets one more run, with the next seed: from its index, the number of its tries so far, and the last of them.
+pub(super) type Retry<'a> = &'a (dyn Fn(usize, u64, &Finished) -> bool + Sync);
 
-/// Like [`run`], and asks `retry` after the planned runs of each scenario.
+/// Like [`run`], and asks `retry` after each run.
 pub(super) fn run_with_retries(
     arguments: &RunArgs,
     place: Option<&Inventory>,
@@ -66,12 +66,9 @@ pub(super) fn run_with_retries(
     retry: Retry<'_>,
 ) -> Result<SessionResult, Box<dyn Error>> {
     let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
-    runtime.block_on(async {
-        let interrupt = super::watch_for_interrupt()?;
-        let mut session = Session::new(arguments, place, name, &entries, interrupt)?;
-        session.run_all(&entries, retry).await;
-        Ok(session.finish())
-    })
+    let interrupt = runtime.block_on(async { super::watch_for_interrupt() })?;
+    let session = Session::new(arguments, place, name, &entries, interrupt)?;
+    Ok(Runs::new(session, &entries, retry).make_all(&runtime)?.finish())
 }
 
 struct Session<'a> {
@@ -90,6 +87,7 @@ struct Session<'a> {
 }
 
 /// Where the directories of the runs are.
+#[derive(Clone)]
 enum FolderLayout {
     /// The only run.
     Run(PathBuf),
@@ -168,28 +166,13 @@ impl<'a> Session<'a> {
         })
     }
 
-    async fn run_all(&mut self, entries: &[PlannedRuns], retry: Retry<'_>) {
-        for (scenario, entry) in entries.iter().enumerate() {
-            print_warnings(&entry.selected);
-            for number in 0.. {
-                let again;
-                let (entry, number) = if number < entry.seeds.len() {
-                    (entry, number)
-                } else if let Some(planned) = retry(scenario, self.layout.root(), self.collection.suite()) {
-                    self.collection.plan_another();
-                    again = planned;
-                    (&again, 0)
-                } else {
-                    break;
-                };
-                let outcome = self.run_one(scenario, entry, number).await;
-                self.spare_external_cluster(outcome);
-                let enough = self.arguments.fail_fast && outcome >= Outcome::Error;
-                if enough || self.abort_notice.is_some() || *self.interrupt.borrow() {
-                    return;
-                }
-            }
-        }
+    /// Whether no further run may start.
+    fn is_over(&self) -> bool {
+        let has_failed = self
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.outcome >= Outcome::Error);
+        (self.arguments.fail_fast && has_failed) || self.abort_notice.is_some() || *self.interrupt.borrow()
     }
 
     /// Ends the suite after a violation in an external cluster: later runs would report the same damage again, and may make it worse.
@@ -204,18 +187,10 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Runs a scenario once, and reports and records the result. If reporting fails, the outcome of the run still
-    /// counts.
-    async fn run_one(&mut self, scenario: usize, entry: &PlannedRuns, number: usize) -> Outcome {
-        let (selected, seed) = (&entry.selected, entry.seeds[number]);
-        let subfolder = self.layout.folder(&selected.label, number);
-        let folder = self.layout.root().join(&subfolder);
-        // Joining an empty path leaves a trailing slash.
-        let folder: PathBuf = folder.components().collect();
-        let name = format!("{}{}", selected.label, self.suite_position());
-        print_stderr(&format!("{name}: {} (seed {seed})", folder.display()));
-        let started = Instant::now();
-        let (command, finished) = self.execute(selected, &folder, seed, name).await;
+    /// Reports and records a run of the scenario with this index. If reporting fails, the outcome of the run still counts.
+    fn add(&mut self, scenario: usize, selected: &SelectedScenario, attempt: Attempt) {
+        let finished = attempt.finished;
+        self.abort_notice = self.abort_notice.take().or(attempt.abort_notice);
         let (mut verdict, printed) = match &finished {
             Ok(finished) => (finished.verdict().clone(), self.print_result(finished, selected)),
             Err(error) => {
@@ -230,6 +205,15 @@ impl<'a> Session<'a> {
                 verdict = error_verdict(&*error);
             }
         }
+        if attempt.is_unconfirmed {
+            verdict.outcome = Outcome::Inconclusive;
+            verdict.reason =
+                "a deadline was missed beside other clusters, which no run alone has confirmed".to_owned();
+        }
+        if let Some(note) = attempt.note {
+            print_stderr(&format!("note: {}: {note}", selected.label));
+            verdict.reason += &format!("\nnote: {note}");
+        }
         let finished = finished.as_ref().ok();
         let store = finished.and_then(|finished| finished.manifest().store());
         self.stores
@@ -240,57 +224,18 @@ impl<'a> Session<'a> {
         let plan = finished.map_or(&[][..], |finished| &finished.plan);
         self.collection.add(Ended {
             scenario,
-            folder: subfolder,
-            seed,
-            command,
-            took: started.elapsed(),
+            folder: attempt.subfolder,
+            seed: attempt.seed,
+            command: attempt.command,
+            took: attempt.took,
             verdict: &verdict,
             plan: plan.iter().map(ToString::to_string).collect(),
             faults: timeline.map_or(&[], |timeline| &timeline.faults),
         });
         let saved = self.save();
         self.report_failure(saved);
-        let outcome = verdict.outcome;
+        self.spare_external_cluster(verdict.outcome);
         self.verdicts.push(verdict);
-        outcome
-    }
-
-    /// `, run 3 of 20` in a suite.
-    fn suite_position(&self) -> String {
-        let suite = self.collection.suite();
-        match suite.planned {
-            1 => String::new(),
-            planned => format!(", run {} of {planned}", suite.runs.len() + 1),
-        }
-    }
-
-    /// Returns the command that repeats the run, and its results. Keeps its abort notice.
-    async fn execute(
-        &mut self,
-        selected: &SelectedScenario,
-        folder: &Path,
-        seed: u64,
-        name: String,
-    ) -> (Vec<String>, Result<Finished, Box<dyn Error>>) {
-        let options = match options(self.arguments, &selected.source, folder.to_owned(), seed) {
-            Ok(options) => options,
-            Err(error) => return (Vec::new(), Err(error.into())),
-        };
-        // At the start, because the run may be killed. If the directory is not free, the run says so.
-        if RunFolder::create(folder).is_ok() {
-            reports::cli::mark_latest(folder, self.layout.root());
-        }
-        let title = match selected.scenario.cluster.target.user_file() {
-            Some(file) => format!("{name} on {}, seed {seed}", *file.name),
-            None => format!("{name}, seed {seed}"),
-        };
-        let display = RunDisplay::new(&self.arguments.show, self.arguments.json, title);
-        let on_event = |event| display.event(event);
-        let interrupt = self.interrupt.clone();
-        let executed = runner::run(self.place, &selected.scenario, &options, interrupt, &on_event).await;
-        display.finish();
-        self.abort_notice = executed.abort_notice;
-        (options.command, executed.result.map_err(Into::into))
     }
 
     /// Prints the result; passes in a suite take only one line, unless all details are wanted.

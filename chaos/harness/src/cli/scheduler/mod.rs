@@ -1,0 +1,324 @@
+//! Decides how many clusters run at a time, for hunts, suites, the gallery and the controls.
+//!
+//! Each job has a thread and a runtime of its own, and holds a [`Slot`] for each of its runs. A job can ask to be [alone](Slot::be_alone):
+//! then no further run starts, and it waits until the others have ended.
+
+#[cfg(test)]
+mod tests;
+mod usage;
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::str::FromStr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use record::{CheckStatus, Outcome};
+use tokio::runtime::Runtime;
+use tokio::time::sleep;
+
+use self::usage::{Meter, Usage};
+use super::parallel::processors;
+use crate::runner::{Engine, Finished, RunEvent};
+use crate::scenario::Scenario;
+
+/// The most jobs that a user may ask for.
+pub(super) const JOBS_MAX: u32 = 1024;
+/// As much as a main thread has. Without optimisation, a run within a search overflows the default of 2 MiB.
+pub(super) const JOB_STACK_BYTES: usize = 8 << 20;
+/// Clusters also share a disk, which is not measured.
+const AUTOMATIC_JOBS_MAX: u32 = 16;
+const AUTOMATIC_JOBS_PER_CORE: u32 = 3;
+/// A further cluster starts only while this share of the processors is idle.
+const IDLE_SHARE_MIN: f64 = 0.25;
+/// What is expected of a cluster under load while none can be measured.
+const UNKNOWN_CLUSTER_CORES: f64 = 0.7;
+/// The least that is expected of one.
+const CLUSTER_CORES_MIN: f64 = 0.25;
+const CLUSTER_BYTES_MIN: u64 = 512 << 20;
+/// A load shows in the measured usage after this time.
+const WARM_UP: Duration = Duration::from_secs(5);
+/// The start of a cluster takes more than its load, and shows in the measured usage after this time.
+const START_INTERVAL: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The value of `--jobs`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Jobs {
+    /// As many as the idle processors and the free memory allow.
+    Auto,
+    Fixed(u32),
+}
+
+impl FromStr for Jobs {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Jobs, String> {
+        match text.parse() {
+            Ok(jobs @ 1..=JOBS_MAX) => Ok(Jobs::Fixed(jobs)),
+            _ if text == "auto" => Ok(Jobs::Auto),
+            _ => Err(format!("expected `auto`, or a number from 1 to {JOBS_MAX}")),
+        }
+    }
+}
+
+impl Jobs {
+    pub(super) const ONE: Jobs = Jobs::Fixed(1);
+
+    pub(super) fn fixed(self) -> Option<u32> {
+        match self {
+            Jobs::Auto => None,
+            Jobs::Fixed(jobs) => Some(jobs),
+        }
+    }
+}
+
+/// Whether a scenario has to run alone, if the user has given these `--jobs`.
+pub(super) fn needs_to_be_alone(scenario: &Scenario, given: Option<Jobs>) -> bool {
+    let store = &scenario.cluster.target;
+    // Two clusters of a user's store may share a port, a file or a container, and a wrong verdict would follow.
+    let may_collide = store.has_user_file() || store.own_command().is_some();
+    // The history of a long run takes its memory only later.
+    let is_large = scenario.memory(Engine::Process).bytes > CLUSTER_BYTES_MIN;
+    scenario.checks.latency.is_some() || (given.is_none() && (may_collide || is_large))
+}
+
+/// Whether the verdict may be due to other clusters on this machine. A proof in the history is not, and neither is a crash.
+pub(super) fn may_be_due_to_load(run: &Finished) -> bool {
+    let verdict = run.verdict();
+    let has_doubted_proof = || {
+        let mut checks = verdict.checks.iter();
+        checks.any(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some())
+    };
+    match verdict.outcome {
+        Outcome::Liveness | Outcome::Error => !run.has_crash,
+        Outcome::Inconclusive => !run.has_crash && !has_doubted_proof(),
+        Outcome::Pass | Outcome::Interrupted | Outcome::Violation => false,
+    }
+}
+
+pub(super) struct Scheduler {
+    jobs: Jobs,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The slots that are taken, by their numbers.
+    slots: BTreeMap<u64, Occupant>,
+    last_number: u64,
+    /// The number of jobs that wait to be alone.
+    waiting: usize,
+    /// Set once a job has found nothing left to do.
+    is_closed: bool,
+    meter: Meter,
+}
+
+struct Occupant {
+    since: Instant,
+    load_since: Option<Instant>,
+    is_alone: bool,
+    has_cluster: bool,
+    had_company: bool,
+}
+
+/// The right to run a cluster.
+pub(super) struct Slot<'a> {
+    scheduler: &'a Scheduler,
+    number: u64,
+}
+
+impl Scheduler {
+    pub(super) fn new(jobs: Jobs) -> Scheduler {
+        let state = Mutex::default();
+        Scheduler { jobs, state }
+    }
+
+    /// Calls `job` with one slot after the other, on this thread and on others, until a call breaks and all others have returned.
+    pub(super) fn run(
+        &self,
+        runtime: &Runtime,
+        job: impl AsyncFn(&mut Slot<'_>) -> ControlFlow<()> + Sync,
+    ) -> io::Result<()> {
+        let automatic = || (processors() * AUTOMATIC_JOBS_PER_CORE).min(AUTOMATIC_JOBS_MAX);
+        let jobs = self.jobs.fixed().unwrap_or_else(automatic);
+        allow_open_files(jobs);
+        let runtimes = (1..jobs).map(|_| super::runtime());
+        let (runtimes, job) = (runtimes.collect::<io::Result<Vec<_>>>()?, &job);
+        thread::scope(|scope| {
+            let others = runtimes.into_iter().map(|runtime| {
+                let thread = thread::Builder::new().stack_size(JOB_STACK_BYTES);
+                thread.spawn_scoped(scope, move || runtime.block_on(self.work(job)))
+            });
+            let others = others.collect::<io::Result<Vec<_>>>();
+            let others = others.inspect_err(|_| self.state().is_closed = true)?;
+            // This runtime goes on until the end, because it has the task that watches for an interrupt.
+            runtime.block_on(async {
+                self.work(job).await;
+                while !others.iter().all(|other| other.is_finished()) {
+                    sleep(POLL_INTERVAL).await;
+                }
+            });
+            Ok(())
+        })
+    }
+
+    /// Whether a job waits for the runs of the others to end.
+    pub(super) fn is_draining(&self) -> bool {
+        self.state().waiting > 0
+    }
+
+    async fn work(&self, job: &impl AsyncFn(&mut Slot<'_>) -> ControlFlow<()>) {
+        while !self.state().is_closed {
+            let Some(mut slot) = self.admit() else {
+                sleep(POLL_INTERVAL).await;
+                continue;
+            };
+            // The command reports a panic at its end, when the other jobs have healed their faults.
+            let flow =
+                crate::panics::catch_async(async { Ok::<_, crate::panics::Panic>(job(&mut slot).await) });
+            if !matches!(flow.await, Ok(ControlFlow::Continue(()))) {
+                self.state().is_closed = true;
+            }
+        }
+    }
+
+    fn admit(&self) -> Option<Slot<'_>> {
+        let mut state = self.state();
+        let is_reserved = state.waiting > 0 || state.slots.values().any(|one| one.is_alone);
+        let is_admitted =
+            !is_reserved && (self.jobs != Jobs::Auto || state.slots.is_empty() || state.has_room());
+        is_admitted.then(|| Slot {
+            scheduler: self,
+            number: state.occupy(false),
+        })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn occupy(&mut self, is_alone: bool) -> u64 {
+        self.last_number += 1;
+        let occupant = Occupant {
+            since: Instant::now(),
+            load_since: None,
+            is_alone,
+            has_cluster: false,
+            had_company: false,
+        };
+        self.slots.insert(self.last_number, occupant);
+        self.last_number
+    }
+
+    fn has_room(&mut self) -> bool {
+        let is_warm = |one: &&Occupant| one.load_since.is_some_and(|since| since.elapsed() >= WARM_UP);
+        let warm = self.slots.values().filter(is_warm).count();
+        self.meter
+            .usage()
+            .is_some_and(|usage| fits(usage, warm, self.slots.len() - warm))
+            && self
+                .slots
+                .values()
+                .all(|one| one.since.elapsed() >= START_INTERVAL)
+    }
+}
+
+/// The clients and proxies of all jobs are in this process, so each job gets the usual limit of a process, as far as that is allowed.
+fn allow_open_files(jobs: u32) {
+    const USUAL: u64 = 1024;
+    if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        let wanted = soft.max(soft.min(USUAL) * u64::from(jobs));
+        // A run that lacks files says so.
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, wanted.min(hard), hard);
+    }
+}
+
+/// Whether a further cluster fits beside those whose load is in `usage`, and those that are `starting`.
+fn fits(usage: Usage, warm: usize, starting: usize) -> bool {
+    let clusters = (warm + starting).max(1);
+    let cores_each = match warm {
+        0 => UNKNOWN_CLUSTER_CORES,
+        _ => (usage.own_cores / warm as f64).max(CLUSTER_CORES_MIN),
+    };
+    let bytes_each = (usage.own_bytes / clusters as u64).max(CLUSTER_BYTES_MIN);
+    // Beside the new cluster, as much again stays free.
+    usage.idle_cores - starting as f64 * cores_each >= usage.cores * IDLE_SHARE_MIN
+        && usage.free_bytes >= (starting as u64 + 2) * bytes_each
+}
+
+impl Slot<'_> {
+    /// Waits until no other job has a slot. None gets one until this one is dropped or shared.
+    pub(super) async fn be_alone(&mut self) {
+        {
+            let mut state = self.scheduler.state();
+            state.slots.remove(&self.number);
+            state.waiting += 1;
+        }
+        while !self.try_alone() {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn try_alone(&mut self) -> bool {
+        let mut state = self.scheduler.state();
+        let is_free = state.slots.is_empty();
+        if is_free {
+            state.waiting -= 1;
+            self.number = state.occupy(true);
+        }
+        is_free
+    }
+
+    /// Lets other jobs have slots again.
+    pub(super) fn share(&self) {
+        self.scheduler
+            .state()
+            .slots
+            .entry(self.number)
+            .and_modify(|own| own.is_alone = false);
+    }
+
+    /// Notes that a cluster starts in this slot.
+    pub(super) fn begin_run(&self) {
+        let mut state = self.scheduler.state();
+        state
+            .slots
+            .entry(self.number)
+            .and_modify(|own| own.has_cluster = true);
+        let mut running = Vec::from_iter(state.slots.values_mut().filter(|one| one.has_cluster));
+        if running.len() > 1 {
+            running.iter_mut().for_each(|one| one.had_company = true);
+        }
+    }
+
+    /// Learns from the events of its run when the load begins.
+    pub(super) fn follow(&self, event: &RunEvent) {
+        if matches!(event, RunEvent::Ready { .. }) {
+            let mut state = self.scheduler.state();
+            state
+                .slots
+                .entry(self.number)
+                .and_modify(|own| own.load_since = Some(Instant::now()));
+        }
+    }
+
+    /// Whether another cluster has run beside that of this slot.
+    pub(super) fn had_company(&self) -> bool {
+        self.scheduler
+            .state()
+            .slots
+            .get(&self.number)
+            .is_some_and(|own| own.had_company)
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        self.scheduler.state().slots.remove(&self.number);
+    }
+}
