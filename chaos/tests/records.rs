@@ -237,9 +237,10 @@ fn a_killed_run_is_not_accused_of_the_writes_that_it_has_not_recorded() {
             };
             history.split_inclusive('\n').filter(is_recorded).collect()
         });
-        for file in ["facts.json", "timeline.json", "verdict.json"] {
-            run.remove(file);
-        }
+        let written_last = ["answers.jsonl", "facts.json", "timeline.json", "verdict.json"].into_iter();
+        written_last
+            .filter(|file| run.0.out().join(file).exists())
+            .for_each(|file| run.remove(file));
         run.gives(&[], 4, "killed before its verdict");
     }
 }

@@ -105,8 +105,11 @@ impl SavedRun {
         } else if terms.has_deadline() {
             return Err(FolderError::NoFacts(folder.origin().to_owned()));
         } else {
-            // A run writes its timeline once its histories are complete.
-            let has_open_end = !folder.file(TIMELINE_FILE).exists() || cut_files.contains(&HISTORY_FILE);
+            // A run writes these once its histories are complete.
+            let has_ended = [ANSWERS_FILE, TIMELINE_FILE]
+                .iter()
+                .any(|file| folder.file(file).exists());
+            let has_open_end = !has_ended || cut_files.contains(&HISTORY_FILE);
             if has_open_end {
                 drop_reads_beyond_the_load(&mut record.events);
             }
