@@ -162,7 +162,7 @@ fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
 fn a_record_without_its_scenario_is_no_pass() {
     let run = Unpacked::of("etcd/locks-and-transactions");
     run.remove("scenario.yaml");
-    run.gives(&[], 4, "scenario.yaml is missing");
+    run.gives(&[], 2, "scenario.yaml is missing");
 }
 
 #[test]

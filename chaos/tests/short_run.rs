@@ -6,18 +6,9 @@ use crate::runs::{Scratch, faults, printed, without_deadlines};
 
 #[test]
 fn no_acknowledged_write_is_lost_with_the_leader() {
-    // A busy machine needs a longer run for enough operations before and after the fault.
-    let conclusive = [2, 6, 18].into_iter().find_map(|at| {
-        let scratch = Scratch::new();
-        let scenario = format!(
-            "name: short\nduration: {}s\nworkload: {{ rate: 100/s, clients: 16 }}\nfaults:\n  \
-             - kill: {{ target: leader, at: {at}s, for: 500ms }}\n",
-            3 * at + 1
-        );
-        let output = scratch.run(&scratch.write(&without_deadlines(&scenario)), &[]);
-        (output.status.code() != Some(4) || at == 18).then_some((scratch, output))
-    });
-    let (scratch, output) = conclusive.unwrap();
+    let scratch = Scratch::new();
+    let scenario = "name: short\nduration: 5s\nworkload: { rate: 100/s, clients: 16 }\nfaults: [kill: { target: leader, at: 2s, for: 500ms }]";
+    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
     let printed = printed(&output, 0);
     for check in [
         "linearizable",

@@ -4,6 +4,9 @@
 //! If that is late by an election timeout, because of the disk or because the thread got no CPU time, then
 //! leaders may lose their leadership through no fault of the store. The same holds if another host with
 //! nodes, or the connection to it, is so late to answer.
+//!
+//! A thread that mostly sleeps gets a processor at once even on a crowded machine. So the monitor also asks the kernel for how long the
+//! thread with the clients and the proxies has waited for one.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -21,6 +24,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 /// The smallest delay that counts as a stall.
 pub(crate) const STALL_MIN: Duration = Duration::from_millis(250);
+/// A thread is starved if it has waited for a processor for this share of a [`STARVATION_WINDOW`].
+const STARVED_PERCENT: u64 = 90;
+const STARVATION_WINDOW: Nanos = 1_000_000_000;
 
 /// A period in which a machine made no progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,15 +59,24 @@ impl StallMonitor {
         })
     }
 
-    /// Repeats `step`, which should not take long, in a thread. Each completion is a heartbeat.
+    /// Repeats `step`, which should not take long, in a thread. Each completion is a heartbeat. The calling thread is watched for starvation.
     fn repeat(clock: RunClock, step: impl Fn() + Send + 'static) -> Option<StallMonitor> {
         let (stop, stopped) = channel();
         let progress = SharedProgress::new(clock, INTERVAL);
         let noted = progress.clone();
+        let (statistics, mut starvation) = (
+            File::open("/proc/thread-self/schedstat").ok(),
+            Starvation::default(),
+        );
         let monitor = move || {
             while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 step();
                 noted.note();
+                let waited = statistics.as_ref().and_then(run_queue_time);
+                noted
+                    .lock()
+                    .stalls
+                    .extend(waited.and_then(|waited| starvation.follow(clock.now(), waited)));
             }
         };
         let thread = thread::Builder::new().name("chaos-stalls".into());
@@ -72,7 +87,7 @@ impl StallMonitor {
         })
     }
 
-    /// All stalls so far in order, including one that still lasts.
+    /// All stalls so far, including one that still lasts.
     pub(crate) fn stalls(&self) -> Vec<Stall> {
         self.progress.stalls()
     }
@@ -86,6 +101,35 @@ impl StallMonitor {
             ended: ago(stall.to),
         });
         stalls.collect()
+    }
+}
+
+/// For how long a thread has waited for a processor so far, from its open file `schedstat`.
+fn run_queue_time(statistics: &File) -> Option<Nanos> {
+    let mut text = [0; 64];
+    let length = statistics.read_at(&mut text, 0).ok()?;
+    str::from_utf8(&text[..length])
+        .ok()?
+        .split(' ')
+        .nth(1)?
+        .parse()
+        .ok()
+}
+
+/// The start of the present window, and for how long the thread had waited until then.
+#[derive(Default)]
+struct Starvation(Option<(Nanos, Nanos)>);
+
+impl Starvation {
+    /// Returns the window that ends `now`, if the thread was starved in it.
+    fn follow(&mut self, now: Nanos, waited: Nanos) -> Option<Stall> {
+        let (from, before) = *self.0.get_or_insert((now, waited));
+        if now - from < STARVATION_WINDOW {
+            return None;
+        }
+        self.0 = Some((now, waited));
+        (100 * waited.saturating_sub(before) >= STARVED_PERCENT * (now - from))
+            .then_some(Stall { from, to: now })
     }
 }
 
@@ -114,7 +158,7 @@ impl SharedProgress {
         self.lock().note(self.clock.now())
     }
 
-    /// All stalls so far in order, including one that still lasts.
+    /// All stalls so far, including one that still lasts.
     pub(crate) fn stalls(&self) -> Vec<Stall> {
         let progress = self.lock();
         let current = progress.stall(self.clock.now());
@@ -210,6 +254,25 @@ mod tests {
         };
         assert!(stall.began >= stall.ended + STALL_MIN, "{stall:?}");
         drop(release);
+    }
+
+    #[test]
+    fn only_a_second_almost_without_a_processor_is_a_stall() {
+        let mut starvation = Starvation::default();
+        let readings = [(0, 7000), (500, 7500), (1000, 7800), (2000, 8750), (3000, 8800)];
+        let stalls = readings
+            .into_iter()
+            .filter_map(|(now, waited)| starvation.follow(now * MS, waited * MS));
+        assert_eq!(
+            Vec::from_iter(stalls),
+            [Stall {
+                from: 1000 * MS,
+                to: 2000 * MS
+            }]
+        );
+        let file = tempfile::tempfile().unwrap();
+        file.write_all_at(b"900 77 3\n", 0).unwrap();
+        assert_eq!(run_queue_time(&file), Some(77));
     }
 
     #[test]

@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use record::statistics::{median, median_interval};
 use record::{
-    CheckStatus, FaultRuns, FaultWindow, Finding, Median, Nanos, Outcome, RecordError, Recoveries, Recovery,
+    CheckStatus, FaultRuns, FaultWindow, Finding, Median, Outcome, RecordError, Recoveries, Recovery,
     SCHEMA_VERSION, ScenarioRuns, Suite, SuiteRun, Verdict,
 };
+
+use crate::syntax::to_nanos;
 
 /// The runs of a suite so far.
 pub struct Collection {
@@ -101,7 +103,7 @@ impl Collection {
             number: measured.outcomes.len() as u64,
             seed: ended.seed,
             command: ended.command,
-            took: nanos(ended.took),
+            took: to_nanos(ended.took),
             outcome: ended.verdict.outcome,
             reason: ended.verdict.reason.clone(),
             findings: findings(ended.verdict),
@@ -131,10 +133,6 @@ fn findings(verdict: &Verdict) -> Vec<Finding> {
             detail: check.detail.clone(),
         })
         .collect()
-}
-
-fn nanos(time: Duration) -> Nanos {
-    time.as_nanos() as Nanos
 }
 
 /// A metric of a recovery. Infinite if the cluster did not recover, and none if there was nothing to measure.
@@ -214,7 +212,7 @@ mod tests {
 
     use super::*;
 
-    const SECOND: Nanos = 1_000_000_000;
+    const SECOND: record::Nanos = 1_000_000_000;
 
     /// A fault with a new leader after `leader` seconds and `lost` operations.
     fn fault(leader: Option<u64>, lost: u64) -> FaultWindow {

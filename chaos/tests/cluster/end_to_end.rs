@@ -16,7 +16,8 @@ use reports::record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Ver
 use server::damage_report::DamageReport;
 
 #[test]
-fn a_correct_store_survives_repeated_leader_kills() {
+#[ignore = "needs time"]
+fn slow_a_correct_store_survives_repeated_leader_kills() {
     let scratch = Scratch::new();
     scratch.pass_in_time(&built_in("leader-kill"), &[]);
     let folder = RunFolder::open(scratch.out()).unwrap();

@@ -58,8 +58,7 @@ episodes:
 ";
     let scratch = Scratch::new();
     let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
-    // So short a run may have too few operations for a pass.
-    printed(&output, if output.status.code() == Some(4) { 4 } else { 0 });
+    printed(&output, 0);
     scratch.wait_until_gone();
     let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
     assert!(stored.contains("\nfailover_time: "), "{stored}");
@@ -86,7 +85,7 @@ episodes: [{ name: blink, steps: [pause: { target: n2, for: 0.1T }] }]
     // The nodes run as another user.
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
     let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
-    printed(&output, if output.status.code() == Some(4) { 4 } else { 0 });
+    printed(&output, 0);
     scratch.wait_until_gone();
     let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
     let time = stored

@@ -4,7 +4,7 @@
 //! * Stale reads are caught with serializable reads, which each member answers from its local state.
 //! * The nodes exit with the program, even if it is killed.
 //!
-//! These tests need etcd, so they are ignored by default (`.ci/lab` runs them).
+//! These tests need etcd, so they are ignored by default (`.ci/release` runs them).
 
 use std::process::Stdio;
 

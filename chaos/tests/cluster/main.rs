@@ -1,4 +1,4 @@
-//! Whole runs of `chaos` on real processes. `cargo test-cluster` runs them, and `.ci/lab` those that are ignored.
+//! Whole runs of `chaos` on real processes. `cargo test-cluster` runs them, and `.ci/release` those that are ignored.
 //!
 //! They assert safety, and that faults prove their effect. Deadlines depend on the machine, so the simulator asserts them
 //! (`Scratch::pass_in_time`).

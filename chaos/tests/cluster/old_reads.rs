@@ -1,6 +1,6 @@
 //! Stores that answer with old values or lose updates although nothing fails, and the settings that prevent it: the scenarios of the gallery.
 //!
-//! These tests need the stores, so they are ignored by default (`.ci/lab` runs them).
+//! These tests need the stores, so they are ignored by default (`.ci/release` runs them).
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;

@@ -16,9 +16,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
 
-/// How often a scenario is run until each of its faults has to have taken effect.
-const ATTEMPTS_MAX: usize = 3;
-
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
     // The results of a test do not belong in the summary of the CI job.
@@ -42,13 +39,12 @@ fn read_scenario(folder: &str, name: &str) -> String {
     fs::read_to_string(folder.join(name).with_extension("yaml")).unwrap()
 }
 
-/// The scenario without the deadlines and the throughput that a correct store misses on a busy machine. It
+/// The scenario without the deadlines that a correct store misses on a busy machine. It
 /// still has to serve and converge in the end.
 pub(crate) fn without_deadlines(scenario: &str) -> String {
     let mut scenario: serde_yaml::Value = serde_yaml::from_str(scenario).unwrap();
     scenario["checks"]["recovers_within"] = false.into();
     scenario["checks"]["converges"] = "60s".into();
-    scenario["checks"]["min_acknowledged"] = 100.into();
     serde_yaml::to_string(&scenario).unwrap()
 }
 
@@ -149,23 +145,8 @@ impl Scratch {
         printed(&simulated.run(&simulated.write(scenario), &arguments), 0);
         assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
         let file = self.write(&without_deadlines(scenario));
-        let output = self.run_until_effective(&file, &[&["--seed", "7"], more].concat());
+        let output = self.run(&file, &[&["--seed", "7"], more].concat());
         printed(&output, 0);
-    }
-
-    /// Repeats an inconclusive run in which a fault had no effect: on a busy machine, it may hit a cluster that still recovers from the
-    /// one before. Any other result is final.
-    fn run_until_effective(&self, scenario: &str, more: &[&str]) -> Output {
-        for _ in 1..ATTEMPTS_MAX {
-            let output = self.run(scenario, more);
-            if output.status.code() != Some(4) || self.status_of("faults_effective") == CheckStatus::Pass {
-                return output;
-            }
-            println!("{}", text(&output.stdout));
-            self.wait_until_gone();
-            fs::remove_dir_all(self.out()).unwrap();
-        }
-        self.run(scenario, more)
     }
 
     /// The status of a check in the verdict.

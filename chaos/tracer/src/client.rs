@@ -116,12 +116,16 @@ impl Tracer {
             .stdout(Stdio::null())
             .process_group(0)
             .spawn()?;
-        Ok(Tracer {
+        let tracer = Tracer {
             executable,
             watch,
             process,
             channel: Mutex::new(Some(BufReader::new(channel))),
-        })
+        };
+        if let Some(clock) = watch.fast_clock {
+            tracer.ask(&Request::SpeedUp(clock))?;
+        }
+        Ok(tracer)
     }
 
     /// The same command below this tracer, with the same PID. Its process waits for [`Request::Attach`].

@@ -30,8 +30,8 @@ mod protocol;
 pub use client::{TracedArgs, Tracer, TracerArgs, TracerError, check, check_user};
 pub use engine::{exec_traced, serve};
 pub use protocol::{
-    Action, ClockReadings, Hits, Model, Moment, Operation, Report, Request, Rule, RuleId, SeenOperation,
-    Skew, Watch,
+    Action, ClockReadings, FastClock, Hits, Model, Moment, Operation, Report, Request, Rule, RuleId,
+    SeenOperation, Skew, Watch,
 };
 
 /// Registers, the numbers of calls and the code for the vDSO are those of x86-64.

@@ -24,6 +24,19 @@ pub struct Watch {
     /// Relative timeouts.
     #[arg(long)]
     pub drift: bool,
+    /// The speed of the clocks without any fault. It needs `clocks` and `drift`.
+    #[arg(skip)]
+    #[serde(default)]
+    pub fast_clock: Option<FastClock>,
+}
+
+/// Clocks that run faster than those of the machine. All nodes with the same one agree on the time, whenever they start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FastClock {
+    /// The speed; 1 is that of the machine.
+    pub rate: u32,
+    /// When the wall clock was that of the machine, in milliseconds of Unix time.
+    pub since_ms: u64,
 }
 
 impl Watch {
@@ -40,6 +53,7 @@ impl Watch {
             reads: self.reads || other.reads,
             clocks: self.clocks || other.clocks,
             drift: self.drift || other.drift,
+            fast_clock: self.fast_clock.or(other.fast_clock),
         }
     }
 
@@ -203,6 +217,8 @@ pub enum Request {
     Hits(RuleId),
     /// Removes a rule, releases the calls that it holds, and reports its hits.
     RemoveRule(RuleId),
+    /// Sets the clocks from which skews deviate.
+    SpeedUp(FastClock),
     /// Adds a skew. Jumps add up, and rates multiply.
     AddSkew(usize, Skew),
     /// Removes a skew, and reports who has read it. After the last one, the wall clock is right again.

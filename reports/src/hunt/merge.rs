@@ -152,7 +152,7 @@ impl<'a> Part<'a> {
 
     fn counted(&self) -> MergedShard {
         let hunt = self.hunt;
-        let has_violation = hunt.finds.iter().any(|find| find.outcome != Outcome::Pass);
+        let has_violation = hunt.finds.iter().any(|find| find.standing() >= Outcome::Liveness);
         let (state, outcome, reason) = match (hunt.end, &hunt.error) {
             (HuntEnd::Error, error) | (_, error @ Some(_)) => {
                 let reason = error.as_ref().and_then(|error| error.lines().next());
@@ -219,8 +219,8 @@ fn entry(folder: &Path, hunt: &Hunt) -> MergedShard {
 }
 
 fn left_out(folder: &Path, hunt: &Hunt, state: ShardState, mut reason: String) -> MergedShard {
-    let worst = hunt.finds.iter().min_by_key(|find| Reverse(find.outcome));
-    let violation = worst.filter(|find| find.outcome != Outcome::Pass);
+    let worst = hunt.finds.iter().min_by_key(|find| Reverse(find.standing()));
+    let violation = worst.filter(|find| find.standing() >= Outcome::Liveness);
     if let Some(find) = violation {
         reason += &format!("; it has found a {}: {}", find.outcome.name(), find.reason);
     }
@@ -282,7 +282,7 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
         let shrunk = find
             .shrunk()
             .map(|shrunk| (shrunk.is_minimal, Reverse(shrunk.steps.len())));
-        (Reverse(shrunk), find.after)
+        (find.needs_fast_clock(), Reverse(shrunk), find.after)
     };
     let merged = groups.iter().filter_map(|group| {
         let all = || group.iter().map(|(_, find)| *find);
@@ -294,6 +294,9 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
             folder: part.keep(&best.folder, folders),
             ..(*best).clone()
         };
+        if let Some(fast) = &mut find.fast_clock {
+            fast.on_real_clock = best.on_real_clock().map(|run| part.keep(run, folders));
+        }
         if let Reproduction::Shrunk(shrunk) = &mut find.reproduction {
             if let Some((folder, _)) = shrunk.scenario.rsplit_once('/') {
                 part.keep(folder, folders);

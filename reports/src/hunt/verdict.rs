@@ -16,7 +16,7 @@ type Statement = (Outcome, String);
 
 /// Sets the outcome and the reason that follow from the rest of the record, and puts the most severe finds first.
 pub fn judge(hunt: &mut Hunt) {
-    hunt.finds.sort_by_key(|find| Reverse(find.outcome));
+    hunt.finds.sort_by_key(|find| Reverse(find.standing()));
     let mut statements = statements(hunt);
     let worst = statements.iter().map(|(outcome, _)| *outcome).max();
     hunt.outcome = worst.unwrap_or(Outcome::Pass);
@@ -26,7 +26,9 @@ pub fn judge(hunt: &mut Hunt) {
 
 fn statements(hunt: &Hunt) -> Vec<Statement> {
     let mut statements = violations(hunt);
-    let has_violation = !statements.is_empty();
+    let has_violation = statements
+        .iter()
+        .any(|(outcome, _)| *outcome >= Outcome::Liveness);
     statements.extend(hunt.error.clone().map(|error| (Outcome::Error, error)));
     statements.extend(shard_problems(&hunt.shards));
     statements.extend((hunt.counts.unconfirmed > 0).then(|| {
@@ -51,14 +53,24 @@ fn statements(hunt: &Hunt) -> Vec<Statement> {
         )),
         HuntEnd::FirstFind | HuntEnd::Error => None,
     });
-    let (decided, undecided) = (hunt.counts.runs_with(is_decided), undecided(hunt));
+    let (decided, undecided) = (
+        hunt.counts.runs_with(|outcome| outcome == Outcome::Pass),
+        undecided(hunt),
+    );
     let is_hidden = |shard: &MergedShard| shard.outcome >= Outcome::Liveness;
     if !has_violation && decided > 0 && !hunt.shards.iter().any(is_hidden) {
-        let allowed = hunt.finds.first();
+        let allowed = hunt.finds.iter().find(|find| find.outcome == Outcome::Pass);
         statements.extend(allowed.map(|allowed| (Outcome::Pass, allowed.reason.clone())));
         statements.push((
             Outcome::Pass,
             format!("no violation in {}", plural(decided, "run")),
+        ));
+    }
+    if hunt.counts.safety_only > 0 {
+        let runs = plural(hunt.counts.safety_only, "run");
+        statements.push((
+            Outcome::Pass,
+            format!("no safety violation in {runs} whose deadlines were not judged"),
         ));
     }
     if undecided > 0 {
@@ -82,21 +94,28 @@ fn violations(hunt: &Hunt) -> Vec<Statement> {
     };
     let failed = hunt.counts.runs_with(|outcome| outcome >= Outcome::Liveness);
     let (finds, runs) = (count(violations.len(), "find"), plural(hunt.counts.runs(), "run"));
+    let clock = if worst.needs_fast_clock() {
+        "only on a fast clock: "
+    } else {
+        ""
+    };
     vec![
-        (worst.outcome, worst.reason.clone()),
-        (worst.outcome, format!("{finds}: {failed} of {runs} failed")),
+        (worst.standing(), format!("{clock}{}", worst.reason)),
+        (worst.standing(), format!("{finds}: {failed} of {runs} failed")),
     ]
 }
 
 fn undecided(hunt: &Hunt) -> u64 {
     hunt.counts
         .runs_with(|outcome| matches!(outcome, Outcome::Inconclusive | Outcome::Error))
+        .saturating_sub(hunt.counts.safety_only)
 }
 
 /// Why the runs of a hunt say too little about the store, if they do. Each shard is held to this by itself: in a sum, the other
 /// machines would hide one that does not work.
 pub(super) fn lack_of_verdicts(hunt: &Hunt) -> Option<Statement> {
-    let decided = hunt.counts.runs_with(is_decided);
+    let (in_full, safety_only) = (hunt.counts.runs_with(is_decided), hunt.counts.safety_only);
+    let decided = in_full.saturating_add(safety_only);
     let runs_with = |meant| hunt.counts.runs_with(|outcome| outcome == meant);
     let error = hunt.runs.iter().find(|run| run.outcome == Outcome::Error);
     let reason = match error {
@@ -105,6 +124,9 @@ pub(super) fn lack_of_verdicts(hunt: &Hunt) -> Option<Statement> {
         }
         _ if decided == 0 => "no run reached a verdict about the store",
         _ if undecided(hunt) > decided => "most runs reached no verdict about the store",
+        _ if safety_only.saturating_add(undecided(hunt)) > in_full => {
+            "no safety violation, but the deadlines of most runs were not judged"
+        }
         _ if runs_with(Outcome::Interrupted) > 0 => {
             "a run had not ended when the time was over, so the store may hang; the page links its run folder, for `chaos replay`"
         }

@@ -106,6 +106,12 @@ pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
     let run = folder.join(&find.folder).join(record::REPORT_FILE);
     let facts = [
         Some(("run", run.display().to_string())),
+        clock(find).map(|text| {
+            let run = find
+                .on_real_clock()
+                .map(|run| format!(": {}", folder.join(run).join(record::REPORT_FILE).display()));
+            ("clock", text + &run.unwrap_or_default())
+        }),
         reproduction(find).map(|text| ("scenario", text)),
         find.shrunk()
             .map(|shrunk| ("repeat", format::command(&shrunk.command))),
@@ -114,7 +120,7 @@ pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
 }
 
 pub(crate) fn of_find(find: &Find) -> Headline {
-    Headline::of_outcome(find.outcome, true, &find.reason)
+    Headline::of_outcome(find.standing(), true, &find.reason)
 }
 
 pub(crate) fn of_run(run: &HuntRun) -> Headline {
@@ -139,6 +145,20 @@ pub(crate) fn frequency(find: &Find) -> String {
         several => format!(" of {} shards", several.len()),
     };
     format!("in {runs}{shards}, {first}after {after}")
+}
+
+/// For a find from a fast clock: how it has fared on the real one.
+pub(crate) fn clock(find: &Find) -> Option<String> {
+    let fast = find.fast_clock.as_ref()?;
+    let real = match (&fast.on_real_clock, fast.tries) {
+        (Some(_), _) => "it shows on the real clock too".to_owned(),
+        (None, 0) => "no run has decided it on the real clock; `--clock-rate 1` hunts on that".to_owned(),
+        (None, tries) => format!(
+            "it did not show in {} on the real clock",
+            format::count(tries, "run")
+        ),
+    };
+    Some(format!("found with clocks {} times as fast; {real}", fast.rate))
 }
 
 /// The result of shrinking a find. An allowed anomaly is not shrunk.
@@ -299,6 +319,7 @@ pub(crate) fn example() -> Hunt {
         after: 41_000_000_000,
         folder: "runs/2".into(),
         avoidable_wait: None,
+        fast_clock: None,
         shards: Vec::new(),
         reproduction: Reproduction::Shrunk(Shrunk {
             scenario: "finds/1/scenario.yaml".into(),

@@ -43,6 +43,9 @@ pub(crate) struct CellRun {
     /// Set for a mismatch that other clusters on the machine may have caused. The cell is then run alone.
     #[serde(default)]
     pub(crate) is_unconfirmed: bool,
+    /// Whether that mismatch is a missed deadline.
+    #[serde(default)]
+    pub(crate) was_late: bool,
 }
 
 /// What a run depends on besides the build. Its verdict says nothing about other inputs.
@@ -182,6 +185,7 @@ mod tests {
                 verdict: Signature::written(verdict),
                 reason: String::new(),
                 is_unconfirmed: verdict == "error",
+                was_late: false,
             });
             let run = results.deciding(&Inputs::default(), &expected);
             assert_eq!(run.map(|run| run.number), deciding);

@@ -43,6 +43,11 @@ impl Signature {
         }
     }
 
+    /// An allowed anomaly is a pass.
+    pub(crate) fn outcome(&self) -> Outcome {
+        Outcome::deserialize(serde_json::json!(self.outcome)).unwrap_or(Outcome::Pass)
+    }
+
     /// Whether nothing at all was found or left undecided.
     pub(crate) fn is_pass(&self) -> bool {
         Pattern::pass().matches(self)

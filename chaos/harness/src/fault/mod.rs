@@ -44,7 +44,7 @@ pub(crate) use kind::Context;
 use kind::FaultKind;
 use list::faults;
 pub(crate) use obligations::Obligations;
-pub(crate) use pacer::Pacer;
+pub(crate) use pacer::{Pacer, TRAFFIC_PATIENCE};
 
 pub use disk::Effect;
 pub(crate) use effects::{Data, Impact, NodeEffects, Process};

@@ -1,5 +1,7 @@
 //! Makes a run wait for a store that is slower than its scenario expects.
 //!
+//! The first fault waits for the writes that a verdict needs before it, which are late on a busy machine.
+//!
 //! The load goes on until the faults are over and the store has recovered, or has missed its deadline. In an *adaptive* run the schedule
 //! waits as well: its clock stops while a fault is injected or healed, and wherever it leaves the reference store time to recover, until
 //! this store has done so. After one missed deadline nothing waits any more.
@@ -25,6 +27,8 @@ const RECOVERY_GAP: Nanos = 3 * SECOND / 2;
 const AFTERMATH: Nanos = SECOND;
 /// The run waits this long past a deadline, so that the history shows that the deadline was missed.
 const MARGIN: Nanos = 2 * SECOND;
+/// How long a run waits for the few operations without which it is inconclusive: before its first fault, and again at its end.
+pub(crate) const TRAFFIC_PATIENCE: Nanos = 10 * SECOND;
 
 /// Follows the load and the faults of a run. Clones share their state.
 #[derive(Clone)]
@@ -141,6 +145,22 @@ impl Pacer {
     /// By how much the schedule is late.
     pub(crate) fn delay(&self) -> Nanos {
         self.lock().delay
+    }
+
+    /// Before the first fault, waits until the store has acknowledged some writes. Returns false if the run is to end.
+    pub(super) async fn before_all(&self, testbed: &mut impl Testbed) -> bool {
+        let waits = |state: &State| !state.has_recovered() && state.delay < TRAFFIC_PATIENCE;
+        while waits(&self.lock()) {
+            let now = testbed.now();
+            if !testbed
+                .wait_until(now + SAMPLE_INTERVAL.as_nanos() as Nanos)
+                .await
+            {
+                return false;
+            }
+            self.lock().delay += testbed.now() - now;
+        }
+        true
     }
 
     /// Waits until the store is ready for a step. Returns false if the run is to end.

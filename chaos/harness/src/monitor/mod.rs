@@ -4,6 +4,7 @@
 //! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
 //! index, so that states can be compared while they change.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -23,6 +24,14 @@ pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
+const POLLS_PER_FAILOVER: u32 = 20;
+const SLOW_INTERVAL_MAX: Duration = Duration::from_millis(500);
+
+/// The time between two polls of a node that suffices for a store with this failover time.
+fn slow_interval(failover_time: Duration) -> Duration {
+    (failover_time / POLLS_PER_FAILOVER).clamp(SAMPLE_INTERVAL, SLOW_INTERVAL_MAX)
+}
+
 type Observers = Vec<Option<Box<dyn Observer>>>;
 
 /// All samples so far. Clones share them.
@@ -35,6 +44,17 @@ pub struct Monitor {
     clock: Option<RunClock>,
     /// New observers for nodes that have moved, to use from the next poll on.
     new_observers: Arc<Mutex<Observers>>,
+    /// How many polls are left out after each one that is made.
+    skipped_polls: Arc<AtomicU64>,
+}
+
+/// Keeps the polling slow until it is dropped.
+pub(crate) struct SlowPolling(Arc<AtomicU64>);
+
+impl Drop for SlowPolling {
+    fn drop(&mut self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
 }
 
 /// Stops the monitor when dropped.
@@ -86,8 +106,18 @@ impl Monitor {
             events,
             load_shape: ShapeControl::default(),
             clock: None,
+            skipped_polls: Arc::default(),
             new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),
         }
+    }
+
+    /// Polls real nodes by the pace of their store: some stores spend more on polls than on their clients.
+    pub(crate) fn poll_slowly(&self, failover_time: Duration) -> SlowPolling {
+        let intervals = slow_interval(failover_time)
+            .div_duration_f64(SAMPLE_INTERVAL)
+            .round() as u64;
+        self.skipped_polls.store(intervals - 1, Ordering::Relaxed);
+        SlowPolling(Arc::clone(&self.skipped_polls))
     }
 
     /// Changes the shape of the run's load.
@@ -224,9 +254,14 @@ impl NodePoller {
     async fn run(mut self, monitor: Monitor, clock: RunClock) {
         let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut compared_at = 0;
+        let (mut compared_at, mut skipped) = (0, u64::MAX);
         loop {
             ticks.tick().await;
+            if skipped < monitor.skipped_polls.load(Ordering::Relaxed) {
+                skipped += 1;
+                continue;
+            }
+            skipped = 0;
             if let Some(observer) = monitor.new_observers()[self.number].take() {
                 self.observer = observer;
             }

@@ -12,7 +12,10 @@ use std::time::{Duration, Instant};
 use record::{LOG_FILE, LogGrowth, LogTimes, Nanos};
 use serde::{Deserialize, Serialize};
 
+/// The shortest time between two polls.
 const INTERVAL: Duration = Duration::from_millis(10);
+const INTERVAL_MAX: Duration = Duration::from_millis(50);
+const POLLS_PER_FAILOVER: u32 = 20;
 /// With more lengths of one log, its resolution is halved. So those of several nodes fit into one message of an agent.
 const LENGTHS_MAX: usize = 30_000;
 
@@ -23,6 +26,7 @@ struct Watched {
     /// The parent of the nodes' directories.
     nodes: PathBuf,
     started: Instant,
+    interval: Duration,
     times: Mutex<LogTimes>,
 }
 
@@ -35,17 +39,18 @@ pub(crate) struct WatchedLogs {
 
 impl LogWatch {
     /// `nodes` is the parent of the nodes' directories, and need not exist yet. `None` if no thread can be started.
-    pub(crate) fn start(nodes: &Path) -> Option<LogWatch> {
+    pub(crate) fn start(nodes: &Path, failover_time: Option<Duration>) -> Option<LogWatch> {
         let watched = Arc::new(Watched {
             nodes: nodes.to_owned(),
             started: Instant::now(),
+            interval: (failover_time.unwrap_or_default() / POLLS_PER_FAILOVER).clamp(INTERVAL, INTERVAL_MAX),
             times: Mutex::default(),
         });
         let weak = Arc::downgrade(&watched);
         let poll = move || {
             while let Some(watched) = weak.upgrade() {
                 watched.poll();
-                thread::sleep(INTERVAL);
+                thread::sleep(watched.interval);
             }
         };
         thread::Builder::new()
@@ -87,13 +92,14 @@ impl Watched {
         });
         let (lengths, now) = (Vec::from_iter(lengths), self.now());
         for (node, length) in lengths {
-            note(times.nodes.entry(node).or_default(), length, now);
+            let growth = times.nodes.entry(node).or_default();
+            growth.resolution = growth.resolution.max(self.interval.as_nanos() as Nanos);
+            note(growth, length, now);
         }
     }
 }
 
 fn note(growth: &mut LogGrowth, length: u64, now: Nanos) {
-    growth.resolution = growth.resolution.max(INTERVAL.as_nanos() as Nanos);
     let known = growth.lengths.last().map_or(0, |(length, _)| *length);
     if length < known {
         // The file was truncated, as by `> /dev/stderr` in a script.
@@ -135,6 +141,7 @@ mod tests {
     #[test]
     fn a_long_log_keeps_bounded_times_that_are_never_early() {
         let (mut growth, step) = (LogGrowth::default(), INTERVAL.as_nanos() as Nanos);
+        growth.resolution = step;
         (0..200_000).for_each(|byte| note(&mut growth, byte + 1, byte * step));
         assert!(growth.lengths.len() <= LENGTHS_MAX && growth.resolution <= 16 * step);
         for byte in [0, 77_777, 199_999] {

@@ -11,7 +11,6 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
-use crate::testbed::FailureKind;
 use crate::verdict::folder::{Unfinished, write_record};
 use crate::verdict::{self, CheckOptions, Exploration, Judgement, RunRecord};
 
@@ -26,6 +25,10 @@ pub(crate) struct Finished {
     pub(crate) exploration: Exploration,
     /// Whether a node has exited without a cause.
     pub(crate) has_crash: bool,
+    /// Whether other clusters of the same command have run on this machine meanwhile.
+    pub(crate) had_company: bool,
+    /// Whether the run had company, and only stalls of the machine keep it from being a liveness violation.
+    pub(crate) is_excused_by_stalls: bool,
     /// All planned faults, including the ones drawn from the seed.
     pub(crate) plan: Vec<PlannedFault>,
     /// The path of the report, unless it could not be written.
@@ -44,17 +47,23 @@ impl Finished {
             folder: folder.name(),
             ..record::Run::default()
         };
-        let (Judgement { verdict, anomalies }, record) = match ended {
+        let (Judgement { verdict, anomalies }, mut record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
                 record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
                 record.is_external = manifest.is_external();
+                record.had_company = run.had_company();
                 results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
                 let judged =
                     panics::catch(|| verdict::judge(run.scenario, &mut record, &CheckOptions::default()));
                 let judgement = judged.unwrap_or_else(|panic| {
                     let (interrupted, error) = (false, panic.to_string());
-                    Unfinished { interrupted, error }.judgement()
+                    Unfinished {
+                        interrupted,
+                        has_panicked: true,
+                        error,
+                    }
+                    .judgement()
                 });
                 // Only the page needs the periods, so the verdict stands without them.
                 let periods =
@@ -68,6 +77,7 @@ impl Finished {
                 manifest.partial = failure.is_interrupt();
                 let unfinished = Unfinished {
                     interrupted: manifest.partial,
+                    has_panicked: panics::first().is_some(),
                     error: edges::secrets::mask_known(&with_causes(&failure)),
                 };
                 unfinished.write(folder, &manifest)?;
@@ -75,6 +85,10 @@ impl Finished {
             }
         };
         folder.write_verdict_with(&verdict, &anomalies)?;
+        let is_excused_by_stalls = verdict.outcome == Outcome::Inconclusive
+            && record.as_mut().is_some_and(|record| {
+                record.had_company && verdict::is_late_but_for_stalls(run.scenario, record)
+            });
         let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
         let exploration = record.as_ref().map(explore).unwrap_or_default();
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
@@ -82,12 +96,7 @@ impl Finished {
             .as_ref()
             .map(|record| record.episodes.clone())
             .unwrap_or_default();
-        let has_crash = record.as_ref().is_some_and(|record| {
-            record
-                .errors
-                .crashes()
-                .any(|crash| crash.kind != FailureKind::OutOfMemory)
-        });
+        let has_crash = record.as_ref().is_some_and(RunRecord::has_crash);
         let detail = add_observed(&mut results, folder, record);
         let mut finished = Finished {
             folder: folder.clone(),
@@ -96,6 +105,8 @@ impl Finished {
             episodes,
             exploration,
             has_crash,
+            is_excused_by_stalls,
+            had_company: run.had_company(),
             plan: run.scenario.expand(),
             report: None,
         };

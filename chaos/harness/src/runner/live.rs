@@ -41,7 +41,12 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
     };
     let logs = hosts
         .is_none()
-        .then(|| LogWatch::start(&run.folder.file(NODES)))
+        .then(|| {
+            LogWatch::start(
+                &run.folder.file(NODES),
+                run.scenario.failover_time.map(|time| time.0),
+            )
+        })
         .flatten();
     let mut result = catch_async(start_and_drive(run, hosts.clone(), manifest)).await;
     if let Some(clock) = result.as_ref().ok().and_then(|record| record.errors.clock) {

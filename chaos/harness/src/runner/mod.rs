@@ -35,7 +35,7 @@ mod store_record;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ::hosts::place::Inventory;
@@ -115,6 +115,15 @@ impl Executed {
     }
 }
 
+/// What a command tells one of its runs while that goes on. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Steering {
+    /// While it is set, the run begins no episode but its first, and ends with all its checks.
+    pub(crate) last_episode: Arc<AtomicBool>,
+    /// Set once another cluster of the command runs on this machine too.
+    pub(crate) has_company: Arc<AtomicBool>,
+}
+
 /// A run that has started.
 pub(crate) struct Run<'a> {
     /// The scenario, with all random choices drawn.
@@ -127,8 +136,7 @@ pub(crate) struct Run<'a> {
     folder: &'a RunFolder,
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
-    /// While it is set, no further episode begins.
-    last_episode: &'a Arc<AtomicBool>,
+    steering: &'a Steering,
     on_event: &'a (dyn Fn(RunEvent) + Send + Sync),
     /// See [`Executed::abort_notice`].
     abort_notice: OnceLock<String>,
@@ -142,6 +150,11 @@ pub(crate) fn is_external(place: Option<&Inventory>) -> bool {
 impl Run<'_> {
     fn is_external(&self) -> bool {
         is_external(self.place)
+    }
+
+    /// Whether other clusters may have slowed this one down. A simulated one has a time of its own.
+    fn had_company(&self) -> bool {
+        self.options.engine == Engine::Process && self.steering.has_company.load(Ordering::Relaxed)
     }
 
     /// The run with the scenario that has the measured failover time, if there is one.
@@ -236,16 +249,43 @@ pub async fn run(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
-    run_until(place, scenario, options, interrupt, &Arc::default(), on_event).await
+    steered(
+        place,
+        scenario,
+        options,
+        interrupt,
+        &Steering::default(),
+        on_event,
+    )
+    .await
 }
 
-/// Like [`run`]. Once `last_episode` is set, the run begins no episode but its first, and ends with all its checks.
+/// Like [`run`], for a run that is interrupted when `stop` completes.
 pub(crate) async fn run_until(
     place: Option<&Inventory>,
     scenario: &Scenario,
     options: &RunOptions,
+    stop: impl Future<Output = ()>,
+    steering: &Steering,
+    on_event: &(dyn Fn(RunEvent) + Send + Sync),
+) -> Executed {
+    let (interrupter, interrupt) = watch::channel(false);
+    let mut run = Box::pin(steered(place, scenario, options, interrupt, steering, on_event));
+    tokio::select! {
+        biased;
+        () = stop => interrupter.send_replace(true),
+        executed = &mut run => return executed,
+    };
+    // The run still has to heal its faults and write its record.
+    run.await
+}
+
+async fn steered(
+    place: Option<&Inventory>,
+    scenario: &Scenario,
+    options: &RunOptions,
     interrupt: watch::Receiver<bool>,
-    last_episode: &Arc<AtomicBool>,
+    steering: &Steering,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
     let options = &effective_options(place, options);
@@ -271,7 +311,7 @@ pub(crate) async fn run_until(
         place,
         folder: &folder,
         interrupt,
-        last_episode,
+        steering,
         on_event,
         abort_notice: OnceLock::new(),
     };
@@ -403,7 +443,7 @@ mod tests {
             place: None,
             folder: &folder,
             interrupt: watch::channel(false).1,
-            last_episode: &Arc::default(),
+            steering: &Steering::default(),
             on_event: &|_| {},
             abort_notice: OnceLock::from(notice.to_owned()),
         };

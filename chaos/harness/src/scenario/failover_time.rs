@@ -50,7 +50,7 @@ impl Scenario {
     }
 
     /// The time that the store gets to recover, if nothing else says so.
-    pub(super) fn usual_deadline(&self) -> Duration {
+    pub(crate) fn usual_deadline(&self) -> Duration {
         let least = if self.cluster.target.value == Store::Raft {
             DEADLINE_MIN
         } else {

@@ -60,6 +60,7 @@
 
 mod admit;
 mod capacity;
+mod clock_rate;
 mod demands;
 mod episodes;
 mod failover_time;

@@ -39,6 +39,10 @@ pub struct Scenario {
     /// `T`: how long the store takes to replace a leader. Without it, a run that has times such as `2T` measures it before the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) failover_time: Option<Spanned<Span>>,
+    /// How many times as fast as real time the clocks of all nodes run, from 1 to 10. That shortens the timeouts of a store that has no
+    /// setting for them. It is no fault, and the times of the scenario stay real. The default is 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) clock_rate: Option<Spanned<u32>>,
     /// The faults to inject.
     #[serde(default)]
     pub faults: Faults,
@@ -244,6 +248,12 @@ impl Scenario {
         // Transactions at one node are isolated as if it were alone.
         if transactions.is_some_and(|all| matches!(all.at.value, At::Node(_))) {
             guarantees.isolation = of(1).isolation;
+        }
+        for allowance in &mut guarantees.allowances {
+            // A node syncs by its own clock.
+            if let stores::store::Allows::LossInCrash { age: Some(age), .. } = &mut allowance.allows {
+                *age /= self.fast_clock().unwrap_or(1);
+            }
         }
         guarantees
     }

@@ -277,7 +277,7 @@ impl Checks {
     /// a built-in scenario. `text` is the scenario's YAML.
     fn leave_to_the_run(&mut self, text: &str) {
         let named = Written::parse(text).unwrap_or_default().checks;
-        let is_built_in = INCLUDED.iter().any(|included| included.text == text);
+        let is_built_in = INCLUDED.iter().any(|included| is_copy(text, included));
         let recovery = if is_built_in {
             Within::ADAPTIVE
         } else {
@@ -293,6 +293,21 @@ impl Checks {
         }
         self.min_acknowledged = self.min_acknowledged.filter(|_| !is_built_in);
     }
+}
+
+/// Whether a text is that of a built-in scenario, as it is or as it was up to version 0.2.0: with the throughput of the reference store.
+fn is_copy(text: &str, included: &super::Included) -> bool {
+    let least = match included.name {
+        "large-values" => 400,
+        "disk-full" | "new-address" | "old-backup" => 1000,
+        "split-votes" => 1500,
+        "alone" | "flapping-leader" | "handover-and-crash" | "handovers" | "leader-isolated"
+        | "leader-pauses" | "newcomers" | "one-hot-key" => 3000,
+        "lagging-follower" | "rolling-restart" => 4000,
+        "leader-kill" => 5000,
+        _ => 2000,
+    };
+    text.replace(&format!("  min_acknowledged: {least}\n"), "") == included.text
 }
 
 impl Written {

@@ -20,6 +20,7 @@ pub(crate) use files::watch_files;
 pub use files::{FileEvent, FilePattern};
 pub use hosts::yaml::{Location, Problem, Severity, Spanned};
 pub use links::{Links, Mode, Shape};
+pub(crate) use nanos::to_nanos;
 pub use target::Target;
 pub(crate) use time::Time;
 pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};

@@ -11,3 +11,7 @@ pub(crate) fn serialize<S: Serializer>(duration: &Duration, to: S) -> Result<S::
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
     u64::deserialize(from).map(Duration::from_nanos)
 }
+
+pub(crate) fn to_nanos(time: Duration) -> record::Nanos {
+    time.as_nanos() as record::Nanos
+}

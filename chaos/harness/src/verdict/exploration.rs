@@ -27,6 +27,9 @@ pub(crate) struct Exploration {
     pub(crate) episodes: u64,
     /// The number of faults with evidence of their effect.
     pub(crate) proven_faults: u64,
+    /// Whether the run has a verdict on safety, whatever became of its deadlines.
+    pub(crate) has_judged_safety: bool,
+    pub(crate) has_crash: bool,
     pub(crate) acknowledged: u64,
     /// The length of the load.
     pub(crate) load: Duration,
@@ -78,6 +81,8 @@ impl Exploration {
                 .filter(|window| window.doubt().is_none())
                 .count() as u64,
             in_episodes: Duration::from_nanos(record.episodes.runs.iter().map(length).sum()),
+            has_judged_safety: super::validity::has_judged_safety(record, &verdict.checks),
+            has_crash: record.has_crash(),
             acknowledged: record.load.load.counts.ok,
             load: Duration::from_nanos(record.load.ended.saturating_sub(record.load.started)),
             situations: if scenario.cluster.target.has_shards() {
@@ -163,10 +168,10 @@ fn file_events(scenario: &Scenario, record: &RunRecord) -> Vec<(FileEvent, bool)
 
 fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
     let long = LONG_WAIT.max(scenario.failover_time_or_nominal() * LONG_WAIT_FAILOVERS);
-    let in_vain = record.episodes.waits.iter().filter(|wait| !wait.has_ended);
-    in_vain
-        .map(|wait| wait.until.saturating_sub(wait.from))
-        .find(|wait| Duration::from_nanos(*wait) >= long)
+    let waited = record
+        .missed_wait()
+        .map(|wait| wait.until.saturating_sub(wait.from));
+    waited.filter(|waited| Duration::from_nanos(*waited) >= long)
 }
 
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.

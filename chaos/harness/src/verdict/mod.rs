@@ -155,6 +155,15 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
     judgement
 }
 
+/// Whether the machine has stalled, and the run would be a liveness violation without that.
+pub(crate) fn is_late_but_for_stalls(scenario: &Scenario, record: &mut RunRecord) -> bool {
+    let stalls = std::mem::take(&mut record.stalls);
+    let is_late = !stalls.is_empty()
+        && judge(scenario, record, &CheckOptions::default()).verdict.outcome == Outcome::Liveness;
+    record.stalls = stalls;
+    is_late
+}
+
 /// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.
 pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
     let Some(needed) = guarantees.replicas else {
@@ -302,11 +311,9 @@ fn cluster_checks(
         checks.extend(liveness::checks(scenario, nodes, record, measured));
     } else if whole_load && !record.is_external {
         // A deadline that was missed before an interrupt stays missed. In an external cluster, the run may have been aborted instead.
-        let until_then =
-            liveness::checks_until(scenario, nodes, record, measured, record.load.ended).into_iter();
-        // From the interrupt on, the run no longer pursues the requests of an operator.
-        let of_store = until_then.filter(|check| check.name != CheckName::RequestsFinish);
-        checks.extend(of_store.filter(|check| check.status == CheckStatus::Liveness));
+        let end = record.load.ended.min(record.interrupted_at.unwrap_or(Nanos::MAX));
+        let until_then = liveness::checks_until(scenario, nodes, record, measured, end).into_iter();
+        checks.extend(until_then.filter(|check| check.status == CheckStatus::Liveness));
     }
     let unread = record
         .node_reads
@@ -344,10 +351,16 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
         verdict.reason =
             "interrupted; all faults were healed, and no violation was found until then".to_owned();
     }
+    if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(record, &verdict.checks) {
+        verdict
+            .reason
+            .insert_str(0, "no safety violation; deadlines not judged: ");
+    }
     let (_, mut further) = record.node_reads.judge(scenario, record);
     further.extend(validity::unsent_load(record, &judgement.verdict.checks));
     further.extend(record.probes.skipped_nodes());
     further.extend(record.other_deadlines(scenario));
+    further.extend(circumstances(scenario, record, judgement.verdict.outcome));
     for note in notes.iter().chain(&errors.notes).chain(&further) {
         judgement.state(&format!("note: {note}"));
     }
@@ -358,6 +371,20 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
         judgement
             .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
     }
+}
+
+/// Notes on how the run was made, without which its outcome could be misread.
+fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> impl Iterator<Item = String> {
+    let fast_clock = scenario
+        .fast_clock()
+        .map(|rate| format!("the clocks of all nodes ran {rate} times as fast as real time"));
+    let company = (record.had_company && outcome == Outcome::Liveness).then(|| {
+        "other clusters ran on this machine too, and may have slowed this one down; `chaos replay` repeats the run alone".to_owned()
+    });
+    let overdue = record.overdue_nodes.iter().map(|node| {
+        format!("{node} had missed its deadline during the load, so it was neither awaited again nor compared with the other nodes")
+    });
+    fast_clock.into_iter().chain(company).chain(overdue)
 }
 
 /// The checks of the history that the scenario asks for.

@@ -101,6 +101,10 @@ impl RunRecord {
 impl NodeReads {
     /// How long the nodes are waited for.
     pub(crate) fn timeout(&self, scenario: &Scenario, record: &RunRecord) -> Duration {
+        // An overdue node has had the deadline of the run, but not one that is given afterwards.
+        if !record.overdue_nodes.is_empty() && record.with_own_deadlines(scenario).is_none() {
+            return self.timeout_min;
+        }
         record
             .node_limit(scenario)
             .unwrap_or(CONVERGE_TIMEOUT)

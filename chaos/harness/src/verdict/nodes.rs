@@ -62,7 +62,7 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.comparison.is_none())
         .filter(|_| scenario.cluster.target.assumes(Assumption::ExactSamples));
-    let replicas = record.errors.damage.sound(context.events.replicas);
+    let replicas = record.awaited(record.errors.damage.sound(context.events.replicas));
     if settled.is_some() && replicas.len() < context.events.replicas.len().min(2) {
         checks.push(CheckName::Converges.check(
             CheckStatus::Skipped,

@@ -90,6 +90,15 @@ pub(crate) struct RunRecord {
     /// The nodes that have started on a damaged log without reporting it.
     pub(crate) unreported_damage: Vec<String>,
     pub(crate) interrupted: bool,
+    /// When an interrupt has stopped a load on real processes. From then on, the run has waited for nothing.
+    #[serde(default)]
+    pub(crate) interrupted_at: Option<Nanos>,
+    /// Whether other clusters of the same command have run on this machine meanwhile.
+    #[serde(default)]
+    pub(crate) had_company: bool,
+    /// The nodes that have missed the deadline after an episode, and still answered no read after the load. They were not awaited again.
+    #[serde(default)]
+    pub(crate) overdue_nodes: Vec<String>,
     /// The first panic of a thread or task of the suite.
     pub(crate) panic: Option<Panic>,
     /// Periods in which the test machine itself, or one with nodes, stalled.
@@ -173,6 +182,24 @@ impl RunRecord {
     pub(super) fn final_write(&self) -> Option<bool> {
         self.final_write_acknowledged
             .filter(|_| !self.ended_for_missing_key)
+    }
+
+    /// Whether a node has exited without a cause. Other programs may have caused a lack of memory.
+    pub(crate) fn has_crash(&self) -> bool {
+        self.errors
+            .crashes()
+            .any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
+    }
+
+    /// The wait after an episode that has run out. No episode has followed it.
+    pub(crate) fn missed_wait(&self) -> Option<&record::ServiceWait> {
+        self.episodes.waits.iter().find(|wait| !wait.has_ended)
+    }
+
+    /// These nodes without the overdue ones.
+    pub(crate) fn awaited(&self, mut nodes: Vec<String>) -> Vec<String> {
+        nodes.retain(|node| !self.overdue_nodes.contains(node));
+        nodes
     }
 
     /// Whether the load has run to its end. One that was stopped says nothing about the remaining faults and recoveries.

@@ -21,6 +21,33 @@ const TAIL_MAX: Nanos = 500_000_000;
 /// Assumed length of faults that are over at once, such as a reset.
 const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
+/// Whether the history was checked to its end without a violation, and all that is undecided is whether the store was in time.
+pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
+    use CheckName::{
+        CatchesUp, ElectionsEnd, FaultsEffective, Latency, LockExpiry, NodesServe, RecoversWithin,
+        RequestsFinish, ServesClients,
+    };
+    let is_about_time = |check: &Check| match CheckName::parse(&check.name) {
+        Some(
+            RecoversWithin | ServesClients | NodesServe | RequestsFinish | CatchesUp | ElectionsEnd
+            | LockExpiry | Latency,
+        ) => true,
+        // A missed deadline has ended the episodes early.
+        Some(FaultsEffective) => {
+            record.missed_wait().is_some() && record.windows.iter().any(|window| window.doubt().is_none())
+        }
+        _ => false,
+    };
+    let is_open = |check: &Check| match check.status {
+        CheckStatus::Violation => true,
+        CheckStatus::Inconclusive => !is_about_time(check),
+        _ => false,
+    };
+    let has_read_back =
+        |check: &Check| check.name == CheckName::LostWrites && check.status != CheckStatus::Skipped;
+    checks.iter().any(has_read_back) && !checks.iter().any(is_open)
+}
+
 /// Whether every fault took effect, or the share that the scenario requires.
 pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
     if let Some(why) = untested_episodes(scenario, record) {
@@ -66,7 +93,7 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
 
 /// Why the episodes of a scenario have not tested what they should.
 fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> {
-    if let Some(wait) = record.episodes.waits.iter().find(|wait| !wait.has_ended) {
+    if let Some(wait) = record.missed_wait() {
         let who = match &wait.not_serving[..] {
             [] => "the cluster".to_owned(),
             nodes => nodes.join(" and "),

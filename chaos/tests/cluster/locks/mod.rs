@@ -5,7 +5,6 @@ use std::path::Path;
 
 use reports::record::CheckStatus::{self, Liveness, NotPromised, Pass, Skipped, Violation};
 
-use crate::own_store::passed_unless_thin;
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
 const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks");
@@ -28,7 +27,7 @@ fn locker(scratch: &Scratch, bug: &str, abandon: &str) -> String {
 #[test]
 fn sound_locks_pass() {
     let scratch = Scratch::new();
-    passed_unless_thin(&scratch, &scratch.run(&locker(&scratch, "none", "30%"), &[]));
+    printed(&scratch.run(&locker(&scratch, "none", "30%"), &[]), 0);
     assert_eq!(statuses(&scratch), [Pass; 3]);
     let history = fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap();
     assert!(history.starts_with("{\"format\":1,") && history.contains(r#""type":"released""#));

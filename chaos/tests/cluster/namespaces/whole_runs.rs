@@ -7,7 +7,7 @@ use hosts::proc::{ProcessStat, process_tree};
 use reports::record::CheckStatus;
 
 use super::{CHAOS, is_forbidden};
-use crate::own_store::{Variant, passed_unless_thin};
+use crate::own_store::Variant;
 use crate::runs::{Scratch, faults, printed, without_deadlines};
 
 const PARTITION: &str = "partition: { shape: isolate, target: n1, at: 1s, for: 700ms }";
@@ -101,7 +101,7 @@ fn counters_prove_every_link_fault_for_a_user() {
         11,
         &planned.map(|(fault, _)| fault),
     );
-    passed_unless_thin(&scratch, &run.output().unwrap());
+    printed(&run.output().unwrap(), 0);
     let windows = faults(&scratch);
     assert_eq!(windows.len(), planned.len());
     for (window, (fault, expected)) in windows.iter().zip(planned) {
@@ -156,7 +156,7 @@ fn nodes_have_no_capabilities_and_nothing_outlives_a_killed_run() {
 fn without_namespaces_the_router_serves_advertised_addresses() {
     let (scratch, store) = (Scratch::new(), Variant::tiny().behind_wrapper());
     let mut run = run(without_namespaces(), &scratch, &store, 4, &[PARTITION]);
-    passed_unless_thin(&scratch, &run.output().unwrap());
+    printed(&run.output().unwrap(), 0);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
 }
 
@@ -181,7 +181,7 @@ fn without_namespaces_only_faults_between_nodes_are_refused() {
         "latency: { target: all, links: clients, delay: 20ms, at: 1s, for: 700ms }",
     ];
     let output = run(without_namespaces(), &scratch, &store, 3, &others).output();
-    passed_unless_thin(&scratch, &output.unwrap());
+    printed(&output.unwrap(), 0);
 
     let (scratch, store) = (
         Scratch::new(),

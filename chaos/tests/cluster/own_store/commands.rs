@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use nix::sys::signal::Signal;
 
-use super::{Variant, passed_unless_thin};
+use super::Variant;
 use crate::runs::{Scratch, chaos, faults, printed, signal};
 
 const LOAD: &str = "workload: { rate: 100/s, keys: 4 }\nchecks: { recovers_within: false, converges: 60s, min_acknowledged: 10 }\n";
@@ -25,10 +25,7 @@ fn what_a_store_lacks_is_left_out_and_named() {
         LOAD.replace("keys: 4", "keys: 4, fresh_keys: 50%, mix: { put: 1, get: 1, cas: 3, delete: 1 }")
     ));
     let junit = scratch.folder.path().join("junit.xml");
-    let text = passed_unless_thin(
-        &scratch,
-        &scratch.run(&scenario, &["--junit", junit.to_str().unwrap()]),
-    );
+    let text = printed(&scratch.run(&scenario, &["--junit", junit.to_str().unwrap()]), 0);
     for expected in [
         "tiny 1.2.3; left out, since its store file lacks them: create, delete, watches",
         "tiny reports no roles",

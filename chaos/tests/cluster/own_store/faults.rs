@@ -2,8 +2,8 @@
 
 use reports::record::FaultWindow;
 
-use super::{Variant, passed_unless_thin};
-use crate::runs::{Scratch, faults};
+use super::Variant;
+use crate::runs::{Scratch, faults, printed};
 
 /// Runs these steps as one episode, which has to pass. Returns the evidence of each fault.
 fn evidence(steps: &[&str]) -> Vec<String> {
@@ -15,7 +15,7 @@ fn evidence(steps: &[&str]) -> Vec<String> {
         steps.join(", ")
     ));
     let file = Variant::tiny().with_operators().write(scratch.folder.path());
-    passed_unless_thin(&scratch, &scratch.run(&scenario, &["--target", &file]));
+    printed(&scratch.run(&scenario, &["--target", &file]), 0);
     let sentences = |fault: &FaultWindow| {
         assert!(fault.doubt().is_none() && fault.healed.is_some(), "{fault:?}");
         let sentences: Vec<&str> = fault.evidence.iter().map(|one| one.what.as_str()).collect();

@@ -42,8 +42,7 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
         .write(scratch.folder.path());
     let scenario = scratch.write(&without_deadlines(FAULTS));
     let output = scratch.run(&scenario, &["--target", &file]);
-    // On a busy machine, the traffic may be too thin.
-    assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
     let steps = fs::read_to_string(scratch.folder.path().join("store/steps")).unwrap();
     assert_eq!(
         steps.lines().collect::<Vec<_>>().join(", "),
@@ -61,8 +60,8 @@ fn nodes_start_in_turn_and_faults_reach_their_daemons() {
     scratch.wait_until_gone();
 }
 
-/// Restarts n2 while n3 is down, and returns the result of `no_crashes`. Each start appends a line to a file named like its node.
-fn restart_while_another_node_is_down(fault: &str, is_ready: &str) -> (CheckStatus, String) {
+/// Restarts n2 while n3 is down. Each start appends a line to a file named like its node.
+fn restart_while_another_node_is_down(fault: &str, is_ready: &str) -> Scratch {
     let node = r#"
 node:
   starts_within: 8s
@@ -93,9 +92,12 @@ faults:
         evidence.any(|one| one.what.ends_with("that time began again")),
         "{output:?}"
     );
+    scratch
+}
+
+fn no_crashes(scratch: &Scratch) -> (CheckStatus, String) {
     let mut checks = scratch.verdict().checks.into_iter();
-    let check = checks.find(|check| check.name == "no_crashes");
-    let check = check.unwrap_or_else(|| panic!("{output:?}"));
+    let check = checks.find(|check| check.name == "no_crashes").unwrap();
     (check.status, check.detail)
 }
 
@@ -108,7 +110,7 @@ const IS_NO_RESTART_OF_N2: &str = "test {id} != n2 || test $(wc -l < n2) = 1";
 fn a_node_may_need_its_peers_to_become_ready() {
     let is_ready = format!("{IS_NO_RESTART_OF_N2} || test $(wc -l < n3) = 2");
     for fault in [KILL, DAMAGE] {
-        let (status, detail) = restart_while_another_node_is_down(fault, &is_ready);
+        let (status, detail) = no_crashes(&restart_while_another_node_is_down(fault, &is_ready));
         assert_eq!(status, CheckStatus::Pass, "{fault} {detail}");
         assert_eq!(detail.contains("after damage"), fault == DAMAGE, "{detail}");
     }
@@ -117,10 +119,9 @@ fn a_node_may_need_its_peers_to_become_ready() {
 #[test]
 fn a_node_that_is_not_ready_after_all_faults_has_failed() {
     for fault in [KILL, DAMAGE] {
-        let mut runs = (0..5).map(|_| restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2));
-        let (status, detail) = runs
-            .find(|(_, detail)| !detail.contains("stalled for"))
-            .expect("a run that no stall excuses");
+        let scratch = restart_while_another_node_is_down(fault, IS_NO_RESTART_OF_N2);
+        let reports::record::Check { status, detail, .. } =
+            super::check_without_stalls(&scratch, "no_crashes");
         assert_eq!(status, CheckStatus::Liveness, "{fault} {detail}");
         assert!(detail.starts_with(LATE_START), "{fault} {detail}");
     }
@@ -131,7 +132,7 @@ fn a_stall_of_the_machine_excuses_a_late_start() {
     // The command runs under a supervisor, whose parent is the run.
     let stall = "read _ _ _ run _ < /proc/$PPID/stat; kill -STOP $run; sleep 1; kill -CONT $run";
     let is_ready = format!("{IS_NO_RESTART_OF_N2} || ({stall}; false)");
-    let (status, detail) = restart_while_another_node_is_down(KILL, &is_ready);
+    let (status, detail) = no_crashes(&restart_while_another_node_is_down(KILL, &is_ready));
     assert_eq!(status, CheckStatus::Inconclusive, "{detail}");
     assert!(
         detail.starts_with(LATE_START) && detail.contains("stalled for"),

@@ -5,30 +5,32 @@ mod doctor;
 mod etcd_http;
 mod faults;
 mod launch;
+mod pace;
 mod programs;
 mod secrets;
 mod topology;
 mod variant;
 mod verdicts;
 
-use std::process::Output;
+use std::fs;
 
-use reports::record::CheckStatus;
+use reports::record::{Check, Verdict};
 
-use crate::runs::{Scratch, printed};
+use crate::runs::{Scratch, chaos};
 
 pub(crate) use variant::Variant;
 
-/// Asserts that a run has passed, or has only had too little traffic, as the store has on a busy machine. Returns what was printed.
-#[track_caller]
-pub(crate) fn passed_unless_thin(scratch: &Scratch, output: &Output) -> String {
-    if output.status.code() != Some(4) {
-        return printed(output, 0);
-    }
-    let printed = printed(output, 4);
-    for check in scratch.verdict().checks {
-        let is_fine = matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
-        assert!(is_fine || check.name == "traffic", "{printed}");
-    }
-    printed
+/// A check of a run, judged again without the stalls of this machine, which would excuse a planted outage now and then.
+fn check_without_stalls(scratch: &Scratch, name: &str) -> Check {
+    let file = scratch.out().join("facts.json");
+    let mut facts: serde_json::Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    facts["observed"]["stalls"].as_array_mut().unwrap().clear();
+    fs::write(file, facts.to_string()).unwrap();
+    let output = chaos(&["check", "--json"]).arg(scratch.out()).output().unwrap();
+    let verdict: Verdict = serde_json::from_slice(&output.stdout).unwrap();
+    verdict
+        .checks
+        .into_iter()
+        .find(|check| check.name == name)
+        .unwrap()
 }

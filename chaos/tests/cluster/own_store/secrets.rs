@@ -96,55 +96,54 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
     let plain = inputs.write(&format!("{short} }}\n"));
     let (target, with) = (format!("--target {store}"), format!("--with password={SECRET}"));
     let results = "--junit junit.xml --summary summary.md";
-    // On a busy machine, a run may have too little traffic.
-    let ran: &[i32] = &[0, 4];
-    for (line, codes, word) in [
-        (format!("validate {in_file} {target}"), &[0][..], "short"),
+    for (line, code, word) in [
+        (format!("validate {in_file} {target}"), 0, "short"),
         (
             format!("run {plain} {target} {with} --out given {results}"),
-            ran,
+            0,
             "password=***",
         ),
         (
             format!("run {in_file} {target} --out written --json"),
-            ran,
+            0,
             "written",
         ),
         (
             "replay given --trust".to_owned(),
-            &[2],
+            2,
             "give it again with `--with password=",
         ),
         (
             "replay given --trust --with bugs=none".to_owned(),
-            &[2],
+            2,
             "no password or token",
         ),
         (
             "replay given --trust --with password=***".to_owned(),
-            &[2],
+            2,
             "in its place",
         ),
         (
             format!("doctor {store} {with} --nodes 1 --verbose --out doctor"),
-            ran,
+            0,
             "X-Token: ***",
         ),
-        (format!("replay given --trust {with} --out again"), ran, "again"),
+        (format!("replay given --trust {with} --out again"), 0, "again"),
         (
             format!("run {plain} {target} {with}-too --out refused"),
-            &[5],
+            5,
             "chaos doctor",
         ),
         (
             format!("hunt {target} {with} --for 1s --out hunt {results}"),
-            ran,
+            // It is too short to reach its situations.
+            4,
             "hunt",
         ),
     ] {
         let output = command(&scratch, &line).output().unwrap();
         let printed = text(&output.stdout) + &text(&output.stderr);
-        let is_expected = codes.contains(&output.status.code().unwrap()) && printed.contains(word);
+        let is_expected = output.status.code() == Some(code) && printed.contains(word);
         assert!(is_expected && !has_secret(&printed), "{line}: {output:?}");
     }
     assert!(assert_no_secret_below(scratch.folder.path()) > 20);

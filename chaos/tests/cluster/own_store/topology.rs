@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use nix::sys::signal::Signal;
 
-use super::{Variant, passed_unless_thin};
+use super::Variant;
 use crate::namespaces::is_forbidden;
 use crate::runs::{Scratch, chaos, faults, printed, signal};
 
@@ -36,9 +36,9 @@ fn a_sound_store_with_shards_passes() {
         return;
     }
     let scratch = Scratch::new();
-    passed_unless_thin(
-        &scratch,
+    printed(
         &scratch.run(&scratch.write(KILL), &["--target", &store(&scratch, SHARDS)]),
+        0,
     );
     assert_eq!(faults(&scratch)[0].targets.len(), 1);
     assert!(
@@ -132,7 +132,7 @@ fn gets_less_load(kind: &str) {
             kind,
         ],
     );
-    passed_unless_thin(&scratch, &output);
+    printed(&output, 0);
     let reason = scratch.verdict().reason;
     assert!(
         reason.contains("the load was lowered from 64 clients"),

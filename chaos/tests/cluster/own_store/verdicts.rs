@@ -48,15 +48,10 @@ fn the_deadline_of_the_file_applies() {
     let file = Variant::tiny().and("recovers_within: 100ms");
     let rest = "duration: 1500ms\nfaults: [kill: { target: all, at: 500ms, for: 100ms }]";
     let output = run(&scratch, &file, rest, "election=0.6");
-    let mut checks = scratch.verdict().checks.into_iter();
-    let recovery = checks.find(|check| check.name == "recovers_within").unwrap();
+    let recovery = super::check_without_stalls(&scratch, "recovers_within");
     let is_found = recovery.status == CheckStatus::Liveness
         && recovery.detail.contains("100ms, as written in tiny.yaml:");
-    assert!(
-        is_found || recovery.detail.contains("stalled"),
-        "{}",
-        text(&output.stdout)
-    );
+    assert!(is_found, "{}", text(&output.stdout));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use reports::record::RunFolder;
 
 use super::lab::Lab;
 use super::running::{ON_ETCD, RUNNING};
-use super::verdicts::expect_safe;
+use super::verdicts::expect_pass;
 use super::{ALL, scenario};
 use crate::runs::Scratch;
 
@@ -13,7 +13,7 @@ fn pass_drawn_episodes(lab: &Lab, place: &str, more: &[&str]) {
     let file = scenario(&scratch, "duration: 40s\nfaults: { episodes: 1 }\n");
     let arguments = [&[file.as_str(), "--seed", "2"], more].concat();
     let output = lab.run(place, &scratch, &arguments).output().unwrap();
-    expect_safe(&scratch.out(), &output);
+    expect_pass(&scratch.out(), &output);
     let episodes = RunFolder::open(scratch.out()).unwrap().read_episodes().unwrap();
     assert!(!episodes.runs.is_empty(), "{output:?}");
     lab.wait_until_clean();

@@ -27,7 +27,7 @@ use crate::own_store::Variant;
 use crate::runs::{Scratch, built_in, printed, text, wait_for_line, without_deadlines};
 use lab::{Lab, end_run};
 use nix::sys::signal::Signal;
-use verdicts::expect_safe;
+use verdicts::expect_pass;
 
 /// All machines of a lab.
 const ALL: &str = "lab.yaml";
@@ -97,7 +97,7 @@ fn pass_short_scenario(lab: &Lab, place: &str) {
          - partition: { shape: isolate, mode: drop, target: leader, at: 5s, for: 3s }\n",
     );
     let output = lab.run(place, &scratch, &[&file]).output().unwrap();
-    expect_safe(&scratch.out(), &output);
+    expect_pass(&scratch.out(), &output);
     let told = text(&output.stderr);
     assert!(told.contains("round trips between the hosts: from "), "{told}");
     lab.wait_until_clean();
@@ -131,7 +131,7 @@ fn a_store_file_passes_on_hosts_and_its_bug_is_found() {
     };
     let (correct, wrong) = (Scratch::new(), Scratch::new());
     let output = run(&correct, "bugs=none");
-    expect_safe(&correct.out(), &output);
+    expect_pass(&correct.out(), &output);
     assert!(text(&output.stdout).contains("tiny 1.2.3"));
     printed(&run(&wrong, "bugs=early-ack"), 1);
     let log = std::fs::read_to_string(wrong.out().join("logs/n1.txt")).unwrap();
@@ -213,7 +213,7 @@ fn locks_are_checked_on_hosts() {
         .run(ALL, &scratch, &[&file, "--target", "etcd"])
         .output()
         .unwrap();
-    expect_safe(&scratch.out(), &output);
+    expect_pass(&scratch.out(), &output);
     for check in ["mutual_exclusion", "fencing_tokens", "lock_expiry"] {
         assert_eq!(scratch.status_of(check), reports::record::CheckStatus::Pass);
     }

@@ -13,7 +13,7 @@ use nix::sys::signal::Signal;
 use reports::record::RunFolder;
 
 use super::lab::{Lab, end_run};
-use super::verdicts::expect_safe;
+use super::verdicts::expect_pass;
 use super::{run_until_injected, with_light_load};
 use crate::runs::{Scratch, chaos, printed};
 
@@ -46,7 +46,7 @@ fn pass_included_scenarios(lab: &Lab, more: &[&str]) {
     let arguments = [&files.each_ref().map(String::as_str)[..], more].concat();
     let output = lab.run(RUNNING, &scratch, &arguments).output().unwrap();
     for name in scenarios {
-        expect_safe(&scratch.out().join(name), &output);
+        expect_pass(&scratch.out().join(name), &output);
     }
     lab.wait_until_clean();
     assert_eq!(lab.keys(), before, "{output:?}");
@@ -154,7 +154,7 @@ pub(super) fn pass_leader_isolated(lab: &Lab, place: &str) {
     let file = with_light_load(&scratch, "leader-isolated");
     let arguments = [&[file.as_str()][..], &ON_ETCD].concat();
     let output = lab.run(place, &scratch, &arguments).output().unwrap();
-    expect_safe(&scratch.out(), &output);
+    expect_pass(&scratch.out(), &output);
     lab.wait_until_clean();
     assert_eq!(lab.keys(), before, "{output:?}");
     expect_new_leader(&scratch.out());

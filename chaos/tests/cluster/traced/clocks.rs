@@ -2,7 +2,7 @@
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use tracer::{Request, Skew, Watch};
+use tracer::{FastClock, Request, Skew, Watch};
 
 use super::Probe;
 
@@ -11,6 +11,7 @@ const CLOCKS: Watch = Watch {
     reads: false,
     clocks: true,
     drift: true,
+    fast_clock: None,
 };
 const DAY: i64 = 24 * 3600;
 
@@ -112,4 +113,34 @@ fn the_monotonic_clock_never_goes_back() {
     }
     std::fs::write(probe.data().join("end"), "").unwrap();
     assert_eq!(probe.answer(), "0");
+}
+
+#[test]
+fn a_fast_clock_counts_from_its_origin_and_is_what_a_healed_skew_returns_to() {
+    let now = || {
+        SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap()
+            .as_secs_f64()
+    };
+    let origin = now().floor() - 1000.0;
+    let fast_clock = Some(FastClock {
+        rate: 6,
+        since_ms: origin as u64 * 1000,
+    });
+    let mut probe = Probe::start(Watch { fast_clock, ..CLOCKS });
+    let assert_fast = |probe: &Probe| {
+        let expected = || origin + 6.0 * (now() - origin);
+        let (before, shown) = (expected(), probe.number("time.time()"));
+        assert!(
+            (before - 5.0..expected() + 5.0).contains(&shown),
+            "{shown} at {before}"
+        );
+    };
+    assert_fast(&probe);
+    probe.skew(DAY, 2.0);
+    probe.restart();
+    probe.ask(Request::RemoveSkew(0));
+    probe.run("time.sleep(12)");
+    assert_fast(&probe);
 }

@@ -23,6 +23,7 @@ const DISKS: Watch = Watch {
     reads: false,
     clocks: false,
     drift: false,
+    fast_clock: None,
 };
 
 /// `probe.py` below a tracer, in its data directory.

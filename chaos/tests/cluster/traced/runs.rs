@@ -5,7 +5,6 @@ use std::process::{Command, Output};
 use tracer::{Request, Tracer};
 
 use super::DISKS;
-use crate::own_store::passed_unless_thin;
 use crate::runs::{Scratch, faults, printed};
 
 pub(crate) const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/log.yaml");
@@ -38,7 +37,7 @@ pub(crate) fn with_every_fault() -> String {
 
 /// Asserts that a run of [`with_every_fault`] has passed, with a proof for each.
 pub(crate) fn assert_proven(scratch: &Scratch, output: &Output) {
-    passed_unless_thin(scratch, output);
+    printed(output, 0);
     let evidence = format!("{:?}", faults(scratch));
     for expected in [
         "cut short",
@@ -84,13 +83,13 @@ fn a_store_that_repeats_a_failed_sync_loses_a_write() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/lab disks` runs it"]
+#[ignore = "slow; `.ci/release disks` runs it"]
 fn a_store_that_ignores_short_writes_loses_them() {
     assert_caught("ignores-short-writes", SHORT_WRITES, "short-write");
 }
 
 #[test]
-#[ignore = "slow; `.ci/lab disks` runs it"]
+#[ignore = "slow; `.ci/release disks` runs it"]
 fn a_missing_sync_of_a_directory_shows_in_the_model_that_is_named() {
     assert_caught("no-directory-sync", POSIX_CUT, "posix model");
 }
@@ -101,7 +100,7 @@ fn an_aimed_cut_hits_the_moment_without_a_checkpoint() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/lab disks` runs it"]
+#[ignore = "slow; `.ci/release disks` runs it"]
 fn an_exit_is_a_crash_if_the_store_promises_to_recover() {
     let scratch = Scratch::new();
     let promising = include_str!("log.yaml").replace("  network:", "  on_disk_error: recovers\n  network:");
@@ -114,7 +113,7 @@ fn an_exit_is_a_crash_if_the_store_promises_to_recover() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/lab disks` runs it"]
+#[ignore = "slow; `.ci/release disks` runs it"]
 fn a_disk_error_excuses_no_segmentation_fault() {
     let scratch = Scratch::new();
     let scenario = scratch.write(&scenario(&[FULL]).replace("within: 30s", "within: 3s"));
@@ -151,7 +150,7 @@ fn without_ptrace_a_run_is_refused_before_it_starts() {
 
 /// After large frames, the reference store writes into segments whose space is reserved, and whose zeros were never written.
 #[test]
-#[ignore = "slow; `.ci/lab disks` runs it"]
+#[ignore = "slow; `.ci/release disks` runs it"]
 fn the_reference_store_survives_torn_cuts_in_segments_without_written_zeros() {
     // A start fills its first segments with zeros, so each cut lets some pass.
     let cuts = [

@@ -6,7 +6,6 @@ use std::process::Output;
 
 use reports::record::CheckStatus::{self, NotPromised, Pass, Violation};
 
-use crate::own_store::passed_unless_thin;
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
 const HERE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/transactions");
@@ -40,7 +39,7 @@ fn check(arguments: &[&str], path: &Path) -> Output {
 #[test]
 fn a_serializable_store_passes_and_its_history_can_be_checked_again() {
     let (scratch, output) = run("bug: none");
-    passed_unless_thin(&scratch, &output);
+    printed(&output, 0);
     assert_eq!(statuses(&scratch), [Pass; 2]);
     let history = scratch.out().join("transactions.jsonl");
     printed(&check(&["--isolation", "strict-serializable"], &history), 0);

@@ -160,6 +160,7 @@ impl Engine {
             Request::AddRule(id, rule) => self.disk.rules.add(id, rule),
             Request::Hits(id) => report.hits = self.disk.rules.hits(id),
             Request::RemoveRule(id) => report.hits = self.disk.remove_rule(id),
+            Request::SpeedUp(clock) => self.clocks.as_mut().ok_or(no_clocks)?.speed_up(clock),
             Request::AddSkew(id, skew) => self.clocks.as_mut().ok_or(no_clocks)?.add(id, skew),
             Request::RemoveSkew(id) => report.readings = self.clocks.as_mut().ok_or(no_clocks)?.remove(id),
             Request::SyncAll => self.disk.journal.sync_all(),

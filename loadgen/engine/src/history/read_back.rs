@@ -25,7 +25,11 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_PAUSE: Duration = Duration::from_millis(50);
 /// Time for a node to show the last write, and again to return what the cluster has returned.
 const CATCH_UP_TIME: Duration = Duration::from_secs(2);
-/// A node gets no more reads after this many keys for which it has returned a different value, or nothing.
+/// Time for a node to answer a read at all. On a busy machine, an election may come in between.
+const ANSWER_TIME: Duration = Duration::from_secs(15);
+/// One of so many keys is read at each node in the strongest way, whatever a weaker read would return.
+const KEYS_PER_STRONG_READ: u64 = 64;
+/// A node gets no more reads after this many keys for which it has returned a different value, or after one without an answer.
 const DIFFERENCES_MAX: usize = 16;
 
 /// The reads of the keys of one run.
@@ -48,8 +52,8 @@ pub struct ReadBack {
 pub struct NodeReader {
     /// The node's name in the history.
     pub name: String,
-    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first client that the node serves is
-    /// used.
+    /// Clients with this node as their only endpoint, the one with the strongest reads first. Of those that the node serves, the last reads
+    /// most keys, and the first a few and those that differ: a strong read may cost as much as a write.
     pub clients: Vec<Client>,
 }
 
@@ -169,8 +173,8 @@ impl ReadBack {
             let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
             let (key, value) = (key.to_owned(), value.to_owned());
             readers.spawn(async move {
-                let (reads, unread) = match node.client_that_shows(&key, &value).await {
-                    Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
+                let (reads, unread) = match node.clients_that_show(&key, &value).await {
+                    Ok(clients) => this.at_node(node.name.as_str().into(), &clients, answers).await,
                     Err(unread) => (Vec::new(), Some(unread)),
                 };
                 (reads, unread.map(|unread| (node.name, unread)))
@@ -197,13 +201,13 @@ impl ReadBack {
     async fn at_node(
         self: Arc<Self>,
         name: Arc<str>,
-        client: &Client,
+        clients: &ServedClients,
         answers: Arc<Vec<(u64, Event)>>,
     ) -> (Vec<Read>, Option<Unread>) {
         let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let mut readers = JoinSet::new();
         for _ in 0..self.keys.min(self.concurrency) {
-            let (this, client, process) = (Arc::clone(&self), client.clone(), self.new_process());
+            let (this, clients, process) = (Arc::clone(&self), clients.clone(), self.new_process());
             let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
             let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));
             readers.spawn(async move {
@@ -214,9 +218,9 @@ impl ReadBack {
                     if expected.node.as_deref() == Some(&*name) {
                         continue;
                     }
-                    match this.compare(&client, process, *number, expected).await {
+                    match this.compare(&clients, process, *number, expected).await {
                         Err(NoAnswer) => {
-                            differences.fetch_add(1, Ordering::Relaxed);
+                            differences.store(DIFFERENCES_MAX, Ordering::Relaxed);
                             unanswered += 1;
                         }
                         // For an absent key, a node may return its current index, on which nodes need not agree.
@@ -243,15 +247,27 @@ impl ReadBack {
     /// still has the expected one afterwards: a write of unknown outcome may take effect at any time.
     async fn compare(
         &self,
-        node: &Client,
+        node: &ServedClients,
         process: u64,
         number: u64,
         expected: &Event,
     ) -> Result<Option<Read>, NoAnswer> {
-        let (began, mut other) = (Instant::now(), None);
-        while began.elapsed() < CATCH_UP_TIME {
-            match self.read_once(node, process, number).await {
+        let client = if number.is_multiple_of(KEYS_PER_STRONG_READ) {
+            &node.strongest
+        } else {
+            &node.weakest
+        };
+        let first = self.read_once(client, process, number).await;
+        if let Some(read) = first.filter(|read| read.end.value == expected.value) {
+            return Ok(Some(read));
+        }
+        let (mut deadline, mut other) = (Instant::now() + ANSWER_TIME, None);
+        while Instant::now() < deadline {
+            match self.read_once(&node.strongest, process, number).await {
                 Some(read) if read.end.value == expected.value => return Ok(Some(read)),
+                Some(read) if other.is_none() => {
+                    (deadline, other) = (Instant::now() + CATCH_UP_TIME, Some(read))
+                }
                 read => other = read.or(other),
             }
             sleep(READ_PAUSE).await;
@@ -290,6 +306,13 @@ impl ReadBack {
     }
 }
 
+/// Two of the clients that a node serves, by the strength of their reads. They may be the same.
+#[derive(Clone)]
+struct ServedClients {
+    strongest: Client,
+    weakest: Client,
+}
+
 /// A key could not be compared.
 struct NoAnswer;
 
@@ -301,19 +324,22 @@ struct Read {
 }
 
 impl NodeReader {
-    /// The first client that gets this value of a key from the node.
-    async fn client_that_shows(&self, key: &str, value: &str) -> Result<&Client, Unread> {
+    /// The clients that get this value of a key from the node.
+    async fn clients_that_show(&self, key: &str, value: &str) -> Result<ServedClients, Unread> {
         let began = Instant::now();
         while began.elapsed() < CATCH_UP_TIME {
-            let mut serves = false;
+            let (mut serves, mut current) = (false, Vec::new());
             for client in &self.clients {
                 let result = client.get(key, Instant::now() + READ_TIMEOUT).await;
                 match result.answer() {
                     Some(Answer::Read {
                         value: Some(read), ..
-                    }) if read == value => return Ok(client),
+                    }) if read == value => current.push(client.clone()),
                     answer => serves |= answer.is_some(),
                 }
+            }
+            if let Some((strongest, weakest)) = current.first().cloned().zip(current.pop()) {
+                return Ok(ServedClients { strongest, weakest });
             }
             if !serves {
                 return Err(Unread::NoReads);
@@ -427,6 +453,31 @@ mod tests {
             .into_iter()
             .filter(|event| event.kind == EventKind::Ok);
         let values: Vec<Value> = ends.map(|event| event.value).collect();
+        assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
+    }
+
+    #[tokio::test]
+    async fn a_weak_read_that_differs_is_left_to_the_strong_one() {
+        let client = |writes| store(writes, "final", Duration::ZERO).1;
+        let reads = ReadBack::new(client([1, 2]), workload(), 2, RunClock::start(), 0);
+        reads
+            .through_cluster(Instant::now() + Duration::from_secs(60), Duration::ZERO)
+            .await;
+        let node = NodeReader {
+            name: "n".to_owned(),
+            clients: vec![client([1, 9]), client([7, 8])],
+        };
+        let events = reads
+            .at_nodes(vec![node], "last", "final")
+            .await
+            .0
+            .events
+            .into_iter();
+        let values = Vec::from_iter(
+            events
+                .filter(|event| event.kind == EventKind::Ok)
+                .map(|event| event.value),
+        );
         assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
     }
 }

@@ -65,6 +65,13 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
     check.guarantees();
     check.duration(file.recovers_within.as_ref());
     check.duration(file.episodes.settle_time.as_ref());
+    if let Some(rate) = file.episodes.clock_rate
+        && let Some((message, note)) = crate::model::Episodes::clock_rate_error(rate.value)
+    {
+        check
+            .problems
+            .push(Problem::error(rate.location(), message).note(note));
+    }
     for command in file.version.iter().chain(&file.client.command) {
         check.command(command, command.location(), Scope::Machine);
     }

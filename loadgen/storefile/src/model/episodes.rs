@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::Text;
+use super::{Spanned, Text};
 
 /// What `faults: { episodes: 2 }` and `chaos hunt` may draw for the store.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -32,12 +32,31 @@ pub struct Episodes {
     /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
     /// failover is due.
     pub settle_time: Option<Text>,
+    /// For a store without a setting for its timeouts: how many times as fast as real time the clocks of its nodes run in a hunt, from 1
+    /// to 10. Every fifth run keeps the real clock, and finds are tried again on it. The default is 1.
+    pub clock_rate: Option<Spanned<u32>>,
     /// The largest value that the store and its client take, in bytes; also in a swap, which carries two. Some episodes write values up to
     /// this size. The default is 8,000.
     pub value_size_max: u32,
     /// The longest key that the store and its client take, in bytes. Some runs have keys up to this size, and at most 4,096. By default,
     /// or below 32, all keys are short.
     pub key_size_max: u32,
+}
+
+impl Episodes {
+    /// The greatest `clock_rate`. To a node, a fast clock makes its machine that many times as slow.
+    pub const CLOCK_RATE_MAX: u32 = 10;
+
+    /// The message and the note for a rate of clocks that is out of range.
+    pub fn clock_rate_error(rate: u32) -> Option<(String, String)> {
+        let most = Self::CLOCK_RATE_MAX;
+        (!(1..=most).contains(&rate)).then(|| {
+            (
+                format!("clocks that run {rate} times as fast"),
+                format!("allowed: 1 to {most}"),
+            )
+        })
+    }
 }
 
 impl Default for Episodes {
@@ -50,6 +69,7 @@ impl Default for Episodes {
             survives_delays: true,
             survives_slow_disks: true,
             settle_time: None,
+            clock_rate: None,
             value_size_max: 8_000,
             key_size_max: 0,
         }

@@ -45,6 +45,8 @@ node:
 episodes:
   # With `sync_interval: always`, a node syncs each write by itself.
   survives_slow_disks: false
+  # No setting shortens its election timeout of 4 to 9 s.
+  clock_rate: 6
 
 loadgen: { starts_within: 30s }
 

@@ -122,6 +122,8 @@ episodes:
   settle_time: 8s
   settings:
     checkpoints: [{ postgresql.checkpoint_timeout: 30s }, {}]
+    # All runs have the same timeouts, and so the same failover time.
+    timeouts: [{}]
 
 operators:
   transfer: { http: { request: POST /switchover, port: patroni, json: { leader: '{id}', candidate: '{target.id}' } } }

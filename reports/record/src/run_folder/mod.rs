@@ -36,8 +36,8 @@ pub use folder::{
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
 pub use hunt::{
-    Checkpoint, CrashPointCount, Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntCounts, HuntEnd, HuntRun, HuntTimes,
-    MergedShard, NotShrunk, Reproduction, Shard, ShardState, Shrunk, SituationCount,
+    Checkpoint, CrashPointCount, FastClockFind, Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntCounts, HuntEnd,
+    HuntRun, HuntTimes, MergedShard, NotShrunk, Reproduction, Shard, ShardState, Shrunk, SituationCount,
 };
 pub use identity::{drawn_seed, rfc3339, unix_time_ms};
 pub use journal::{

@@ -19,7 +19,7 @@ pub(crate) fn junit(hunt: &Hunt, folder: &Path) -> Result<String, NotWritten> {
         hunt.shard
             .map_or(name.clone(), |shard| format!("{name}, shard {shard}")),
     );
-    let has_violation = hunt.finds.iter().any(|find| find.outcome != Outcome::Pass);
+    let has_violation = hunt.finds.iter().any(|find| find.standing() >= Outcome::Liveness);
     suite.add_test_cases((!has_violation || hunt.error.is_some()).then(|| verdict(hunt)));
     suite.add_test_cases(hunt.finds.iter().map(|one| find(one, folder)));
     suite.add_test_cases(hunt.shards.iter().map(shard));
@@ -57,7 +57,7 @@ fn find(find: &Find, folder: &Path) -> TestCase {
     let mut lines = vec![find.reason.clone(), format!("seen {}", view::frequency(find))];
     let facts = view::facts(find, folder).into_iter();
     lines.extend(facts.map(|(label, text)| format!("{label}: {text}")));
-    let status = status(find.outcome, &view::of_find(find), &lines.join("\n"));
+    let status = status(find.standing(), &view::of_find(find), &lines.join("\n"));
     case("hunt.finds", &view::title(find), status)
 }
 

@@ -74,7 +74,7 @@ impl Host {
     ) -> Host {
         Host {
             stall_monitor: StallMonitor::start(&folder, RunClock::start()),
-            log_watch: LogWatch::start(&folder),
+            log_watch: LogWatch::start(&folder, None),
             folder,
             freezer: Freezer::default(),
             tracers: Tracers::default(),

@@ -175,10 +175,14 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Err(error) if !arguments.history.is_dir() || matches!(error, RecordError::NotARun { .. }) => None,
         Err(error) => return usage_error(format!("error: {}", with_causes(&error))),
     };
-    if let Some(folder) = folder
-        .as_ref()
-        .filter(|folder| folder.file(SCENARIO_FILE).exists() || (has_facts && folder.is_temporary()))
-    {
+    let has_scenario = arguments.history.join(SCENARIO_FILE).exists();
+    if let Some(folder) = folder.as_ref().filter(|_| has_facts && !has_scenario) {
+        return usage_error(format!(
+            "error: {}: {SCENARIO_FILE} is missing, so the guarantees of the store are unknown; put it back, or check history.jsonl alone",
+            folder.origin().display()
+        ));
+    }
+    if let Some(folder) = folder.as_ref().filter(|_| has_scenario) {
         match SavedRun::read(folder, arguments.terms()) {
             Ok(saved) => return run::check(arguments, folder, saved, started, report),
             Err(FolderError::Scenario(error)) if has_facts => return usage_error(error.to_string()),
@@ -263,12 +267,6 @@ fn check_operations(
         .map(Incomplete::of)
         .transpose()
         .map_err(|error| with_causes(&error))?;
-    if folder.is_some_and(|folder| folder.file(FACTS_FILE).exists()) {
-        let why = format!(
-            "{SCENARIO_FILE} is missing, so the guarantees of the store are unknown, and some checks are only copied"
-        );
-        checks.insert(0, CheckName::Complete.check(CheckStatus::Inconclusive, why));
-    }
     let mut judgement = recorded
         .unwrap_or_default()
         .conclude(checks, Vec::new(), None, &demands);

@@ -21,10 +21,11 @@ use self::cells::{Cell, PartArgs};
 use self::report::{Origin, Report};
 use super::outputs::{folder_error, open_output};
 use super::pack::pack;
-use super::scheduler::{Jobs, Scheduler, Slot, may_be_due_to_load, needs_to_be_alone};
+use super::scheduler::{Doubt, Jobs, Scheduler, Slot, needs_to_be_alone};
 use super::usage_error;
 use crate::controls::{CellFolder, CellRun, Results, Signature, Table};
 use crate::runner::{self, Engine, RunOptions};
+use crate::testbed::wait_for_interrupt;
 use crate::verdict::Judgement;
 
 const EXAMPLES: &str = "\
@@ -152,6 +153,13 @@ fn run(arguments: &ControlArgs, mut cells: Vec<Cell<'_>>) -> Result<Outcome, Box
     })
 }
 
+/// Whether a run was made alone to confirm a missed deadline, and has not.
+fn is_undecided(results: &Results, alone: &CellRun) -> bool {
+    let before = results.runs.iter().rfind(|run| run.number < alone.number);
+    before.is_some_and(|run| run.was_late && run.inputs == alone.inputs)
+        && Doubt::MissedDeadline.remains(Some(alone.verdict.outcome()))
+}
+
 struct Controls<'a> {
     arguments: &'a ControlArgs,
     /// SHA-256 of this program.
@@ -225,7 +233,7 @@ impl Controls<'_> {
             .deciding(&cell.inputs, &cell.expected)
             .is_none_or(|run| match self.arguments.again {
                 None => false,
-                Some(Again::Mismatches) => !cell.expected.matches(&run.verdict),
+                Some(Again::Mismatches) => !cell.expected.matches(&run.verdict) || is_undecided(results, run),
                 Some(Again::OtherBuilds) => run.build != self.build,
                 Some(Again::All) => true,
             })
@@ -251,9 +259,10 @@ impl Controls<'_> {
             keep_going: false,
         };
         let (started, started_at) = (Instant::now(), rfc3339(unix_time_ms()));
-        slot.begin_run();
-        let on_event = |event| slot.follow(&event);
-        let executed = runner::run(None, cell.scenario, &options, self.interrupt.clone(), &on_event).await;
+        let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
+        let executed = slot
+            .run(None, cell.scenario, &options, interrupted, &|_| {})
+            .await;
         let finished = executed.result?;
         if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
             return Ok(None);
@@ -263,10 +272,10 @@ impl Controls<'_> {
             anomalies: finished.folder.read_anomalies()?,
         };
         let verdict = Signature::of(&judgement.verdict, &judgement.anomalies);
+        let doubt = Doubt::of(&finished).filter(|_| !cell.expected.matches(&verdict));
         let run = CellRun {
-            is_unconfirmed: slot.had_company()
-                && may_be_due_to_load(&finished)
-                && !cell.expected.matches(&verdict),
+            is_unconfirmed: doubt.is_some(),
+            was_late: doubt == Some(Doubt::MissedDeadline),
             number,
             build: self.build.clone(),
             inputs: cell.inputs.clone(),

@@ -18,6 +18,8 @@ pub(super) struct Report {
     after_mismatch: usize,
     of_other_builds: usize,
     mismatches: Vec<String>,
+    /// Cells that match, but have missed a deadline beside other clusters.
+    undecided: usize,
     not_run: usize,
     has_error: bool,
     /// Cells that are left to the next command. They have no line.
@@ -55,7 +57,10 @@ impl Report {
         let has_mismatched = !results.runs.iter().all(is_match);
         let line = line(cell, describe(cell, deciding, origin));
         self.of_other_builds += usize::from(deciding.build != origin.build);
-        let mut text = if is_match(deciding) {
+        let mut text = if is_match(deciding) && super::is_undecided(results, deciding) {
+            self.undecided += 1;
+            format!("undecided {line}")
+        } else if is_match(deciding) {
             self.matches += 1;
             self.after_mismatch += usize::from(has_mismatched);
             format!("match     {line}")
@@ -86,7 +91,7 @@ impl Report {
     /// Prints the summary, and returns the outcome that has the exit code of the command.
     pub(super) fn finish(&self, out: &Path) -> Outcome {
         let (mismatches, not_run) = (self.mismatches.len(), self.not_run + self.left);
-        let cells = count(self.matches + mismatches + not_run, "cell");
+        let cells = count(self.matches + mismatches + not_run + self.undecided, "cell");
         let mut text = format!(
             "{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n",
             self.matches
@@ -95,6 +100,10 @@ impl Report {
             (
                 mismatches,
                 format!("mismatched: {}", self.mismatches.join(" ")).as_str(),
+            ),
+            (
+                self.undecided,
+                "undecided: a deadline was missed beside other clusters, but not alone; `--again mismatches` runs them",
             ),
             (
                 self.after_mismatch,
@@ -114,7 +123,7 @@ impl Report {
             }
         }
         print_stdout(format!("{text}  results: {}\n", out.display()));
-        match (mismatches, not_run) {
+        match (mismatches, not_run + self.undecided) {
             (0, _) if self.has_error => Outcome::Error,
             (0, 0) => Outcome::Pass,
             (0, _) => Outcome::Inconclusive,

@@ -15,9 +15,9 @@ use super::super::recorded_run::plain_arguments;
 use super::super::run::RunArgs;
 use super::super::store_args::StoreArgs;
 use super::super::{Cli, Command};
-use crate::cli::scheduler::Jobs;
+use crate::cli::scheduler::{Jobs, needs_to_be_alone};
 use crate::runner::Engine;
-use crate::scenario::Span;
+use crate::scenario::{Scenario, Span};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -34,6 +34,8 @@ Examples:
 
 /// Shorter hunts could not finish a run.
 const TIME_MIN: Duration = Duration::from_secs(1);
+/// A short hunt may spend this much on shrinking, since less would hold too few runs.
+const SHRINKING_ON_PROCESSES: Duration = Duration::from_secs(240);
 const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Debug, Args)]
@@ -63,7 +65,7 @@ pub(in crate::cli) struct HuntArgs {
 
     /// Number of clusters at a time, or `auto`: as many as processors and memory allow.
     ///
-    /// The default is 1; with `--engine sim`, one per processor.
+    /// The default is `auto`, but 1 for a store file and with --on. With `--engine sim`, it is one per processor.
     #[arg(long, value_name = "N", help_heading = "Runs")]
     jobs: Option<Jobs>,
 
@@ -91,6 +93,12 @@ pub(in crate::cli) struct HuntArgs {
     )]
     pub(super) crash_model: tracer::Model,
 
+    /// How many times as fast as real time the clocks of the nodes run, in four runs of five [default: 6 for nats; else as the store file
+    /// says, or 1].
+    #[arg(long, value_name = "N", conflicts_with = "on", help_heading = "Runs")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(storefile::model::Episodes::CLOCK_RATE_MAX)))]
+    clock_rate: Option<u32>,
+
     /// Demand every check: an anomaly is a violation even if the manual of the store allows it.
     #[arg(long, help_heading = "Finds")]
     strict: bool,
@@ -102,7 +110,8 @@ pub(in crate::cli) struct HuntArgs {
     #[arg(long, help_heading = "Finds")]
     pub(super) fail_fast: bool,
 
-    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for; none in an external cluster].
+    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for, but 4m on processes if that is more; none in an
+    /// external cluster].
     #[arg(long, value_name = "TIME", help_heading = "Finds")]
     shrink_for: Option<Span>,
 
@@ -151,9 +160,11 @@ impl HuntArgs {
         }
     }
 
-    /// Whether the hunt would use every processor that it sees.
-    pub(in crate::cli) fn takes_all_processors(&self) -> bool {
-        self.engine == Engine::Sim && self.jobs.is_none()
+    /// The `--jobs` for a hunt that may use fewer processors than it sees, unless the user has given some.
+    pub(in crate::cli) fn jobs_within(&self, processors: u32) -> Option<u32> {
+        self.jobs
+            .is_none()
+            .then_some(if self.engine == Engine::Sim { processors } else { 1 })
     }
 
     /// Whether the options name a file or directory for the hunt, or a place for its nodes.
@@ -171,6 +182,7 @@ impl HuntArgs {
             seed,
             shard,
             crash_model,
+            clock_rate,
             strict,
             evidence,
             fail_fast,
@@ -200,6 +212,7 @@ impl HuntArgs {
             ("--seed", text(seed.map(|seed| seed.to_string()))),
             ("--shard", text(shard.map(|shard| shard.to_string()))),
             ("--crash-model", crash_model.to_string()),
+            ("--clock-rate", text(clock_rate.map(|rate| rate.to_string()))),
             ("--strict", switch(strict)),
             ("--evidence", evidence.level.unwrap_or_default().to_string()),
             ("--fail-fast", switch(fail_fast)),
@@ -212,10 +225,10 @@ impl HuntArgs {
 
     /// The time for shrinking all finds.
     pub(super) fn time_for_shrinking(&self, is_external: bool) -> Duration {
-        let usual = if is_external {
-            Duration::ZERO
-        } else {
-            self.time.0 / 3
+        let usual = match self.engine {
+            _ if is_external => Duration::ZERO,
+            Engine::Process => (self.time.0 / 3).max(SHRINKING_ON_PROCESSES),
+            Engine::Sim => self.time.0 / 3,
         };
         self.shrink_for.map_or(usual, |time| time.0)
     }
@@ -246,11 +259,32 @@ impl HuntArgs {
         None
     }
 
-    pub(super) fn jobs(&self) -> Jobs {
+    pub(super) fn jobs(&self, scenario: &Scenario) -> Jobs {
         match (self.engine, self.jobs) {
             (_, Some(fixed @ Jobs::Fixed(_))) => fixed,
             (Engine::Sim, _) => Jobs::Fixed(super::super::parallel::processors()),
-            (Engine::Process, jobs) => jobs.unwrap_or(Jobs::ONE),
+            _ if self.on.is_some() || needs_to_be_alone(scenario, self.jobs) => Jobs::ONE,
+            _ => Jobs::Auto,
+        }
+    }
+
+    /// The rate of the fast clocks, if runs have such. Returns an error message if the user asks for them in vain.
+    pub(super) fn clock_rate(&self, scenario: &Scenario) -> Result<Option<u32>, String> {
+        let store = &scenario.cluster.target;
+        let in_file = store
+            .file()
+            .and_then(|file| Some(file.episodes.clock_rate?.value));
+        match self
+            .clock_rate
+            .or(in_file)
+            .filter(|rate| *rate > 1 && self.on.is_none())
+        {
+            Some(rate) if scenario.may_have_fast_clock(&super::super::executable()) => Ok(Some(rate)),
+            Some(_) if self.clock_rate.is_some() => Err(format!(
+                "error: --clock-rate needs the tracer, which cannot change the clocks of {} here; leave it out",
+                store.value
+            )),
+            _ => Ok(None),
         }
     }
 }

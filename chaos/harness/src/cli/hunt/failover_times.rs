@@ -19,6 +19,7 @@ pub(super) struct FailoverTimes(BTreeMap<Conditions, Vec<Duration>>);
 struct Conditions {
     /// The time of a smaller cluster is that of a restart.
     can_lose_a_node: bool,
+    fast_clock: Option<u32>,
     settings: Settings,
 }
 
@@ -30,6 +31,7 @@ impl Conditions {
         }
         Conditions {
             can_lose_a_node: scenario.cluster.nodes.value > 2,
+            fast_clock: scenario.fast_clock(),
             settings,
         }
     }

@@ -1,38 +1,44 @@
-//! One job of a hunt: run after run, and the shrinking of what they find.
+//! One job of a hunt: run after run.
 
 use std::error::Error;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hosts::place::Inventory;
-use record::{HuntEnd, HuntTimes, NotShrunk, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
+use record::{HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
 
-use super::super::recorded_run::{RecordedRun, Secrets};
 use super::super::run::options;
 use super::super::selection::SelectedScenario;
-use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
+use super::super::shrink::remove;
 use super::Hunter;
-use super::directory::{RUNS, SHRUNK};
-use super::ledger::{Confirmation, Ended, Entry, Search, headline};
+use super::directory::RUNS;
+use super::ledger::{Confirmation, Ended, Entry, Ledger, headline};
 use super::processes::Ran;
 use crate::cli::scheduler::Slot;
 use crate::panics;
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
 use crate::scenario::{Scenario, Span};
-use crate::shrink::episodes;
 use crate::sim;
 use crate::verdict::Exploration;
 
 /// A run draws the episodes of a scenario that lasts this many times `T`. Then a new cluster, with other settings, is worth its start.
 const RUN_LENGTH: u32 = 100;
-/// The load of a run gets at most a quarter of the hunt, so that a slow store meets several settings; but it may always have this long.
-const LOAD_ALLOWANCE: Duration = Duration::from_secs(60);
+/// The time for the last episode of a run, beyond its share of the hunt.
+const LOAD_ALLOWANCE: Duration = Duration::from_secs(120);
 /// The longest load of a simulated run, in simulated time. The load ends earlier if its episodes are over.
 const SIMULATED_LOAD_MAX: Duration = Duration::from_secs(600);
-/// Runs for each scenario while a find is shrunk.
-const TRIES_ON_PROCESSES: u32 = 2;
-const TRIES_IN_SIMULATOR: u32 = 6;
+/// With fast clocks, one of so many runs has the real one.
+const RUNS_PER_REAL_CLOCK: u64 = 5;
+
+/// A run that is to be made.
+pub(super) struct Planned {
+    pub(super) number: u64,
+    pub(super) seed: u64,
+    pub(super) scenario: Scenario,
+    /// If the run repeats that of the same number alone: the length of the first load.
+    pub(super) repeats: Option<Duration>,
+}
 
 /// The scenario of a seed, with the episodes for [`RUN_LENGTH`]. Its run ends with them, however long `T` turns out to be.
 pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed: u64) -> Scenario {
@@ -66,40 +72,37 @@ impl Hunter<'_> {
         }
     }
 
-    /// Shrinks a find that a stop has left, or else makes the next run.
+    /// Makes the next run, and follows up on it. What a stop has left comes first.
     async fn next_task(&self, slot: &mut Slot<'_>) -> Result<ControlFlow<()>, Box<dyn Error>> {
-        if *self.stop.borrow() {
+        self.follow_up(slot).await?;
+        let load = self.time_for_load().filter(|_| !*self.stop.borrow());
+        let Some(((number, seed), load)) =
+            load.and_then(|load| Some((self.ledger().next_run(self.elapsed())?, load)))
+        else {
             return Ok(ControlFlow::Break(()));
-        }
-        let left_over = self.ledger().next_left_to_shrink();
-        if let Some((find, run)) = left_over {
-            slot.begin_run();
-            return self
-                .shrink(find, &self.folder.path().join(run))
-                .await
-                .map(ControlFlow::Continue);
-        }
-        let next = self
-            .time_for_load()
-            .and_then(|load| Some((self.ledger().next_run(self.elapsed())?, load)));
-        match next {
-            Some(((number, seed), load)) => self
-                .run_one(number, seed, load, slot)
-                .await
-                .map(ControlFlow::Continue),
-            None => Ok(ControlFlow::Break(())),
-        }
+        };
+        let scenario = self.scenario(number, seed, load);
+        self.run_one(
+            &Planned {
+                number,
+                seed,
+                scenario,
+                repeats: None,
+            },
+            slot,
+        )
+        .await?;
+        self.follow_up(slot).await.map(ControlFlow::Continue)
     }
 
-    async fn run_one(
-        &self,
-        number: u64,
-        seed: u64,
-        load: Duration,
-        slot: &mut Slot<'_>,
-    ) -> Result<(), Box<dyn Error>> {
-        let scenario = self.scenario(seed, load);
-        let name = format!("{RUNS}/{number}");
+    pub(super) async fn run_one(&self, planned: &Planned, slot: &Slot<'_>) -> Result<(), Box<dyn Error>> {
+        let &Planned {
+            number,
+            seed,
+            ref scenario,
+            repeats,
+        } = planned;
+        let name = format!("{RUNS}/{number}{}", repeats.map_or("", |_| "-alone"));
         let folder = self.folder.path().join(&name);
         let Ran {
             verdict,
@@ -107,9 +110,9 @@ impl Hunter<'_> {
             times,
             confirmation,
         } = match self.arguments.engine {
-            Engine::Process => self.run_on_processes(&scenario, seed, &folder, slot).await?,
+            Engine::Process => self.run_on_processes(planned, &folder, slot).await?,
             Engine::Sim => {
-                let (verdict, exploration) = sim::explore(&scenario, seed, false).await;
+                let (verdict, exploration) = sim::explore(scenario, seed, false).await;
                 Ran {
                     verdict,
                     exploration,
@@ -118,13 +121,13 @@ impl Hunter<'_> {
                 }
             }
         };
-        if self.is_cut_short(&verdict) || (confirmation == Confirmation::Missing && *self.stop.borrow()) {
+        if self.is_cut_short(&verdict) {
             return self.leave_uncounted(number, &folder);
         }
         let ended = Ended {
             number,
             seed,
-            scenario: &scenario,
+            scenario,
             verdict: &verdict,
             exploration: &exploration,
             folder: &name,
@@ -135,13 +138,13 @@ impl Hunter<'_> {
         let is_worth_recording = self.ledger().would_keep(&ended);
         let recorded = match self.arguments.engine {
             Engine::Sim if is_worth_recording => {
-                self.record_simulation(&scenario, seed, &verdict, &folder).await
+                self.record_simulation(scenario, seed, &verdict, &folder).await
             }
             _ => Ok(()),
         };
         // A find counts even if its run cannot be written.
-        let (entry, to_shrink) = self.count(&ended);
-        self.tell(number, &verdict, &exploration, &entry);
+        let entry = self.count(&ended);
+        self.tell(planned, &verdict, &exploration, &entry);
         recorded?;
         if entry.is_kept {
             // At once, because a run on processes may not fail again when it is repeated.
@@ -152,23 +155,23 @@ impl Hunter<'_> {
         } else if folder.exists() {
             remove(&folder)?;
         }
-        match to_shrink {
-            Some(find) => {
-                // A deadline that was confirmed alone is shrunk alone.
-                if verdict.outcome == Outcome::Violation {
-                    slot.share();
-                }
-                self.shrink(find, &folder).await
-            }
-            None => Ok(()),
+        if let Some(find) = entry.new_find {
+            self.ledger().offer_to_shrink(find);
         }
+        Ok(())
     }
 
-    fn scenario(&self, seed: u64, load: Duration) -> Scenario {
+    fn scenario(&self, number: u64, seed: u64, load: Duration) -> Scenario {
         let mut scenario = Scenario {
             duration: Span(load).into(),
             ..draw(&self.selected, self.place.as_ref(), seed)
         };
+        if let Some(rate) = self
+            .clock_rate
+            .filter(|_| !number.is_multiple_of(RUNS_PER_REAL_CLOCK))
+        {
+            (scenario.clock_rate, scenario.workload.locks) = (Some(rate.into()), None);
+        }
         if self.arguments.engine == Engine::Process {
             scenario.failover_time = self
                 .ledger()
@@ -176,7 +179,10 @@ impl Hunter<'_> {
                 .of(&scenario)
                 .map(|time| Span(time).into());
         }
-        if scenario.has_crash_points(self.place.as_ref(), &super::super::executable()) {
+        // The other runs need a tracer only if they have drawn faults of disks or clocks.
+        if !number.is_multiple_of(2)
+            && scenario.has_crash_points(self.place.as_ref(), &super::super::executable())
+        {
             self.ledger()
                 .crash_points
                 .aim(&mut scenario, self.arguments.crash_model);
@@ -207,27 +213,34 @@ impl Hunter<'_> {
         Ok(())
     }
 
-    /// Adds a run to the ledger, together with the end of the hunt if it is to stop there. Also returns the find to shrink.
-    fn count(&self, ended: &Ended<'_>) -> (Entry, Option<usize>) {
+    /// Adds a run to the ledger, together with the end of the hunt if it is to stop there.
+    fn count(&self, ended: &Ended<'_>) -> Entry {
         let mut ledger = self.ledger();
         let entry = ledger.add(ended);
-        let to_shrink = entry
-            .new_find
-            .filter(|_| ended.verdict.outcome >= Outcome::Liveness);
-        if to_shrink.is_some() && self.stops_at_first_find() {
+        self.stop_at_violation(&mut ledger);
+        entry
+    }
+
+    /// Ends a hunt that is to stop at its first violation, if it has one.
+    pub(super) fn stop_at_violation(&self, ledger: &mut Ledger) {
+        if self.stops_at_first_find() && ledger.has_violation() {
             ledger.end(HuntEnd::FirstFind);
             self.stop.send_replace(true);
         }
-        (entry, to_shrink)
+    }
+
+    /// A run begins episodes for a quarter of the hunt, so that a slow store meets several settings.
+    pub(super) fn share_of_run(&self) -> Duration {
+        self.arguments.time.0 / 4
     }
 
     /// How long the load of the next run may last; nothing if no run fits any more.
-    fn time_for_load(&self) -> Option<Duration> {
+    pub(super) fn time_for_load(&self) -> Option<Duration> {
         let left = self.time_left();
         match self.arguments.engine {
             Engine::Sim => (!left.is_zero()).then_some(SIMULATED_LOAD_MAX),
             Engine::Process => {
-                let most = (self.arguments.time.0 / 4).max(LOAD_ALLOWANCE);
+                let most = self.share_of_run() + LOAD_ALLOWANCE;
                 let load = self.ledger().time_for_load(left)?.min(most);
                 Some(Duration::from_secs(load.as_secs().max(1)))
             }
@@ -266,16 +279,22 @@ impl Hunter<'_> {
     }
 
     /// Prints a line for each run on processes. Simulated runs are too many, so only the kept ones get a line.
-    fn tell(&self, number: u64, verdict: &Verdict, exploration: &Exploration, entry: &Entry) {
+    fn tell(&self, planned: &Planned, verdict: &Verdict, exploration: &Exploration, entry: &Entry) {
         if self.arguments.engine == Engine::Sim && !entry.is_kept {
             return;
         }
         let mut line = format!(
-            "run {number}: {}",
-            reports::count(exploration.episodes, "episode")
+            "run {}{}: {}, {}",
+            planned.number,
+            planned.repeats.map_or("", |_| ", alone"),
+            reports::count(exploration.episodes, "episode"),
+            reports::count(exploration.proven_faults, "fault")
         );
         if let Some(time) = exploration.failover_time {
             line += &format!(", T = {}", reports::duration(time.as_nanos() as u64));
+        }
+        if let Some(rate) = planned.scenario.fast_clock() {
+            line += &format!(" with clocks × {rate}");
         }
         let word = if verdict.is_allowed_anomaly() {
             "allowed anomaly"
@@ -289,130 +308,5 @@ impl Hunter<'_> {
             (None, _) => format!(": {word}: {headline}"),
         };
         self.progress.tell(&line);
-    }
-
-    /// Shrinks a new find, within its share of the time.
-    async fn shrink(&self, find: usize, run: &Path) -> Result<(), Box<dyn Error>> {
-        let (left, is_last) = (self.time_left(), self.stops_at_first_find());
-        let Some(budget) = self.ledger().begin_shrinking(find, left, is_last) else {
-            return Ok(());
-        };
-        let started = Instant::now();
-        let result = self.reproduce(find, run, budget).await;
-        let reproduction = result.as_ref().map_or(
-            Reproduction::NotTried {
-                why: NotShrunk::Error,
-            },
-            Clone::clone,
-        );
-        match &reproduction {
-            Reproduction::NotTried { .. } => {}
-            Reproduction::NotReproduced { runs } => {
-                self.progress
-                    .tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
-            }
-            Reproduction::Shrunk(shrunk) => self.progress.tell(&format!("  shrunk to {}", shrunk.size)),
-        }
-        let search = Search {
-            reproduction,
-            budget,
-            took: started.elapsed(),
-            is_interrupted: *self.interrupt.borrow(),
-        };
-        self.ledger().end_shrinking(find, search);
-        result.and_then(|_| self.save())
-    }
-
-    /// Reads the run of a find. The directory of a resumed hunt may come from anybody, so the run may name no program, file or host that
-    /// the options do not. Returns an error message.
-    fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
-        let secrets = Secrets {
-            settings: &self.arguments.store.with,
-            node_arguments: &self.arguments.node_arguments,
-        };
-        let recorded = RecordedRun::read(run, self.arguments.on.as_deref(), secrets)?;
-        let (theirs, arguments) = (&recorded.scenario.scenario, &recorded.arguments);
-        let ours = draw(&self.selected, self.place.as_ref(), recorded.seed);
-        let chosen = runner::hazards(&ours, &self.arguments.node_arguments, None);
-        let named = runner::hazards(theirs, &arguments.node_arguments, arguments.toxiproxy.as_deref());
-        let file = |scenario: &Scenario| scenario.cluster.target.user_file().map(|file| &file.text);
-        if recorded.names_place
-            || file(theirs) != file(&ours)
-            || named.iter().any(|one| !chosen.contains(one))
-        {
-            return Err(format!(
-                "{} was made with another store, place or settings than this hunt has",
-                run.display()
-            ));
-        }
-        Ok(recorded)
-    }
-
-    async fn reproduce(
-        &self,
-        find: usize,
-        run: &Path,
-        budget: Duration,
-    ) -> Result<Reproduction, Box<dyn Error>> {
-        let recorded = self.recorded(run).and_then(|recorded| {
-            let symptom = recorded.symptom.clone();
-            Ok((
-                symptom.ok_or(format!("{} has no verdict", run.display()))?,
-                recorded,
-            ))
-        });
-        let (symptom, recorded) = match recorded {
-            Ok(recorded) => recorded,
-            Err(error) => {
-                self.progress
-                    .tell(&format!("  not shrunk: {}", error.trim_start_matches("error: ")));
-                return Ok(Reproduction::NotTried {
-                    why: NotShrunk::Error,
-                });
-            }
-        };
-        let effort = Effort {
-            tries: match self.arguments.engine {
-                Engine::Process => TRIES_ON_PROCESSES,
-                Engine::Sim => TRIES_IN_SIMULATOR,
-            },
-            budget,
-            is_part_of_hunt: true,
-        };
-        let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
-        let folder = self.folder.path().join(&name);
-        if folder.exists() {
-            // It is from a search that was cut short, and the record on the disk may refer to it.
-            self.save()?;
-            remove(&folder)?;
-        }
-        Ok(
-            match shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await? {
-                Shrinking::NotReproduced { runs: 0, had_errors } => Reproduction::NotTried {
-                    why: if *self.interrupt.borrow() {
-                        NotShrunk::Interrupted
-                    } else if had_errors {
-                        NotShrunk::Error
-                    } else {
-                        NotShrunk::RunTooLong
-                    },
-                },
-                Shrinking::NotReproduced { runs, .. } => Reproduction::NotReproduced { runs },
-                Shrinking::Found(smallest) => {
-                    let example = smallest.example.as_deref();
-                    let example = example.and_then(|path| path.strip_prefix(self.folder.path()).ok());
-                    Reproduction::Shrunk(Shrunk {
-                        scenario: format!("{name}/{SCENARIO_FILE}"),
-                        size: episodes::size(&smallest.scenario),
-                        steps: episodes::outline(&smallest.scenario),
-                        shown: smallest.rates.1.shown,
-                        runs: smallest.rates.1.runs,
-                        is_minimal: smallest.stopped_because.is_none(),
-                        example: example.map(|path| path.display().to_string()),
-                        command: smallest.command,
-                    })
-                }
-            },
-        )
     }
 }

@@ -1,7 +1,7 @@
 //! `chaos hunt`: runs generated episodes for a given time, counts the situations that they reach, and shrinks what they find.
 //!
-//! Each job of the scheduler takes the next seed, and runs it on a cluster of its own (`job`). All report to one `ledger`. The main thread
-//! keeps the time, shows the `progress`, and saves the record and its page now and then.
+//! Each job of the scheduler takes the next seed, and runs it on a cluster of its own (`job`), or follows up on `finds`. All report to one
+//! `ledger`. The main thread keeps the time, shows the `progress`, and saves the record and its page now and then.
 //!
 //! A hunt can be killed at any moment, and `start` from its record again. So the record only refers to what is complete on the disk, and
 //! has the runs that are under way.
@@ -10,6 +10,7 @@ mod arguments;
 mod crash_points;
 mod directory;
 mod failover_times;
+mod finds;
 mod job;
 mod ledger;
 mod processes;
@@ -20,8 +21,7 @@ mod start;
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -67,8 +67,8 @@ struct Hunter<'a> {
     interrupt: watch::Receiver<bool>,
     /// Ends the runs that are under way.
     stop: watch::Sender<bool>,
-    /// Set while the runs are to end after their present episodes.
-    last_episode: Arc<AtomicBool>,
+    /// The rate of the clocks in the runs that have fast ones.
+    clock_rate: Option<u32>,
     scheduler: Scheduler,
     ledger: Mutex<Ledger>,
     /// Held while the record is written, so that an older one never replaces a newer one.
@@ -81,6 +81,7 @@ struct Admitted {
     of_runs: RunArgs,
     place: Option<Inventory>,
     selected: SelectedScenario,
+    clock_rate: Option<u32>,
     folder: Option<PathBuf>,
 }
 
@@ -115,8 +116,10 @@ fn admit(arguments: &mut HuntArgs) -> Result<Admitted, String> {
     let of_runs = arguments.of_runs();
     let (place, store) = (load_place(&of_runs)?, of_runs.store.store()?);
     let selected = Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
+    let clock_rate = arguments.clock_rate(&selected.scenario)?;
     arguments.results.open()?;
     Ok(Admitted {
+        clock_rate,
         of_runs,
         place,
         selected,
@@ -155,8 +158,8 @@ fn hunt(
     let shrinking = arguments.time_for_shrinking(is_external(admitted.place.as_ref()));
     let hunter = Hunter {
         arguments,
-        scheduler: Scheduler::new(arguments.jobs()),
-        last_episode: Arc::default(),
+        scheduler: Scheduler::new(arguments.jobs(&admitted.selected.scenario)),
+        clock_rate: admitted.clock_rate,
         of_runs: admitted.of_runs,
         place: admitted.place,
         selected: admitted.selected,
@@ -245,10 +248,14 @@ impl Hunter<'_> {
 
     /// Whether the loads that are under way have had all the time that they get.
     fn is_overdue(&self) -> bool {
-        self.elapsed() > self.time + (self.arguments.time.0 / 10).max(GRACE_MIN)
+        self.time_until_overdue().is_zero()
     }
 
-    /// Tells the runs when to end, shows the progress, and saves the record, until the jobs are done.
+    fn time_until_overdue(&self) -> Duration {
+        (self.time + (self.arguments.time.0 / 10).max(GRACE_MIN)).saturating_sub(self.elapsed())
+    }
+
+    /// Passes an interrupt on, shows the progress, and saves the record, until the jobs are done.
     async fn supervise(&self, are_jobs_done: impl Fn() -> bool) {
         let mut saved = Instant::now();
         while !are_jobs_done() {
@@ -256,8 +263,6 @@ impl Hunter<'_> {
             if *self.interrupt.borrow() {
                 self.stop.send_replace(true);
             }
-            let is_last = self.time_left().is_zero() || self.scheduler.is_draining();
-            self.last_episode.store(is_last, Ordering::Relaxed);
             let status = self.ledger().status();
             self.progress.show(&status);
             if saved.elapsed() > SAVE_INTERVAL {

@@ -1,22 +1,25 @@
 //! A run of a hunt on real processes: when it ends, and whether its missed deadline counts.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use record::{HuntTimes, Outcome, Verdict};
-use tokio::sync::watch;
 
-use super::ledger::{Confirmation, headline, nanos};
+use super::job::Planned;
+use super::ledger::Confirmation;
 use super::{GRACE_MIN, Hunter};
-use crate::cli::scheduler::{Slot, may_be_due_to_load};
-use crate::cli::shrink::remove;
-use crate::runner::{self, Finished, RunEvent};
-use crate::scenario::{Scenario, Span};
+use crate::cli::scheduler::{Doubt, Slot};
+use crate::runner::{Finished, RunEvent, Steering};
+use crate::symptom::Symptom;
+use crate::syntax::to_nanos;
 use crate::verdict::Exploration;
 
+/// However short the hunt is, a run may begin episodes for so many times the length of its start.
+const LOADS_PER_START: u32 = 3;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The final checks of a run get this time, even if the hunt is over.
 const FINAL_CHECKS_TIME: Duration = Duration::from_secs(120);
 
@@ -28,42 +31,41 @@ pub(super) struct Ran {
     pub(super) confirmation: Confirmation,
 }
 
+/// When the phases of a run have begun.
+struct Phases {
+    start: Instant,
+    load: OnceLock<Instant>,
+    final_checks: OnceLock<Instant>,
+}
+
 impl Hunter<'_> {
     pub(super) async fn run_on_processes(
         &self,
-        scenario: &Scenario,
-        seed: u64,
+        planned: &Planned,
         folder: &Path,
-        slot: &mut Slot<'_>,
+        slot: &Slot<'_>,
     ) -> Result<Ran, Box<dyn Error>> {
-        let (mut finished, mut times) = self.execute(scenario, seed, folder, None, slot).await?;
-        let (mut verdict, mut confirmation) = (finished.verdict().clone(), Confirmation::NotNeeded);
-        if verdict.outcome == Outcome::Liveness && may_be_due_to_load(&finished) && slot.had_company() {
-            let (started, is_known) = (Instant::now(), || self.ledger().find_like(&verdict).is_some());
-            if !is_known() {
-                let miss = headline(&verdict);
-                self.progress.tell(&format!(
-                    "seed {seed} has missed a deadline, and waits to run alone: {miss}"
-                ));
-                slot.be_alone().await;
+        let (finished, times) = self.execute(planned, folder, slot).await?;
+        let mut verdict = finished.verdict().clone();
+        // A run without a verdict is not repeated, since the next seed is as good.
+        let confirmation = match Doubt::of(&finished) {
+            _ if planned.repeats.is_some() => Confirmation::OfEarlierRun,
+            None | Some(Doubt::NoVerdict) => Confirmation::NotNeeded,
+            // It is confirmed on the real clock, once it is shrunk.
+            Some(_) if planned.scenario.fast_clock().is_some() && verdict.outcome == Outcome::Liveness => {
+                Confirmation::NotNeeded
             }
-            // Another job may have confirmed the same check meanwhile.
-            if is_known() {
-                confirmation = Confirmation::ByEarlierFind;
-            } else {
-                match self.repeat(scenario, seed, &finished, times, slot).await? {
-                    Ok(alone) => (verdict, finished) = (alone.verdict().clone(), alone),
-                    Err(doubt) => {
-                        (verdict.outcome, confirmation) = (Outcome::Inconclusive, Confirmation::Missing);
-                        verdict.reason = format!(
-                            "a deadline was missed beside other clusters, {doubt}: {}",
-                            verdict.reason
-                        );
-                    }
-                }
+            Some(_) if self.ledger().find_like(&Symptom::of(&verdict)).is_some() => {
+                Confirmation::ByEarlierFind
             }
-            times.repeating = nanos(started.elapsed());
-        }
+            Some(_) => {
+                verdict.outcome = Outcome::Inconclusive;
+                verdict
+                    .reason
+                    .insert_str(0, "a deadline was missed beside other clusters: ");
+                Confirmation::Missing
+            }
+        };
         Ok(Ran {
             verdict,
             exploration: finished.exploration,
@@ -72,71 +74,36 @@ impl Hunter<'_> {
         })
     }
 
-    /// Repeats the episodes of a run. If that fails too, it takes the place of the first in its folder. Otherwise this returns why the first
-    /// is in doubt.
-    async fn repeat(
-        &self,
-        scenario: &Scenario,
-        seed: u64,
-        first: &Finished,
-        times: HuntTimes,
-        slot: &Slot<'_>,
-    ) -> Result<Result<Finished, &'static str>, Box<dyn Error>> {
-        // The first failure of a hunt is worth overtime.
-        if *self.stop.borrow() || (self.time_left().is_zero() && self.ledger().has_failure()) {
-            return Ok(Err("and no time was left to run it alone"));
-        }
-        let mut again = scenario.clone();
-        again.failover_time = first.exploration.failover_time.map(|time| Span(time).into());
-        again
-            .episodes
-            .truncate(first.episodes.runs.last().map_or(1, |last| last.index + 1));
-        let (folder, aside) = (
-            first.folder.path(),
-            first.folder.path().with_extension("beside-others"),
-        );
-        std::fs::rename(folder, &aside)?;
-        let time = Duration::from_nanos(times.starting) + first.exploration.load + GRACE_MIN;
-        let (alone, _) = self.execute(&again, seed, folder, Some(time), slot).await?;
-        let why = match alone.verdict().outcome {
-            Outcome::Liveness | Outcome::Violation => return Ok(remove(&aside).map(|()| Ok(alone))?),
-            Outcome::Pass => "but not alone",
-            _ => "and alone the run decided nothing",
-        };
-        remove(folder)?;
-        std::fs::rename(&aside, folder)?;
-        Ok(Err(why))
-    }
-
-    /// Runs a scenario with its record. A run that was aborted to spare its cluster ends the hunt.
-    ///
-    /// With its `own_time`, it runs all its episodes, and is not overdue before that has passed.
+    /// Makes a run with its record. One that was aborted to spare its cluster ends the hunt.
     async fn execute(
         &self,
-        scenario: &Scenario,
-        seed: u64,
+        planned: &Planned,
         folder: &Path,
-        own_time: Option<Duration>,
         slot: &Slot<'_>,
     ) -> Result<(Finished, HuntTimes), Box<dyn Error>> {
-        let options = self.options(folder, seed)?;
-        let (started, ready, settling) = (Instant::now(), OnceLock::new(), OnceLock::new());
+        let (scenario, options) = (&planned.scenario, self.options(folder, planned.seed)?);
+        let phases = Phases {
+            start: Instant::now(),
+            load: OnceLock::new(),
+            final_checks: OnceLock::new(),
+        };
         let on_event = |event| {
-            slot.follow(&event);
             let _ = match event {
-                RunEvent::Ready { .. } => ready.set(Instant::now()),
-                RunEvent::Settling => settling.set(Instant::now()),
+                RunEvent::Ready { .. } => phases.load.set(Instant::now()),
+                RunEvent::Settling => phases.final_checks.set(Instant::now()),
                 _ => Ok(()),
             };
         };
-        let (interrupter, interrupt) = watch::channel(false);
-        let last_episode = &own_time.map_or_else(|| Arc::clone(&self.last_episode), |_| Arc::default());
-        let earliest = started + own_time.unwrap_or_default();
-        slot.begin_run();
-        let executed = tokio::select! {
-            executed = runner::run_until(self.place.as_ref(), scenario, &options, interrupt, last_episode, &on_event) => executed,
-            never = self.interrupt_when_due(&interrupter, earliest, &settling) => match never {},
+        let supervise = async |steering: &Steering| {
+            while !*self.stop.borrow() && !self.is_late(planned, &phases) {
+                let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
+                steering.last_episode.store(is_last, Ordering::Relaxed);
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
         };
+        let executed = slot
+            .run(self.place.as_ref(), scenario, &options, supervise, &on_event)
+            .await;
         if let Some(notice) = executed.abort_notice {
             self.ledger().fail(notice);
         }
@@ -150,36 +117,37 @@ impl Hunter<'_> {
         let Exploration {
             load, in_episodes, ..
         } = finished.exploration;
-        let ready = *ready.get_or_init(Instant::now);
+        let ready = *phases.load.get_or_init(Instant::now);
         let times = HuntTimes {
-            starting: nanos(ready - started),
-            episodes: nanos(in_episodes),
-            between_episodes: nanos(load.saturating_sub(in_episodes)),
-            final_checks: nanos(ready.elapsed().saturating_sub(load)),
+            starting: to_nanos(ready - phases.start),
+            episodes: to_nanos(in_episodes),
+            between_episodes: to_nanos(load.saturating_sub(in_episodes)),
+            final_checks: to_nanos(ready.elapsed().saturating_sub(load)),
             ..HuntTimes::default()
         };
         Ok((finished, times))
     }
 
-    /// Interrupts a run when the hunt stops, or is overdue after `earliest`. `settling` gets the time at which its final checks begin.
-    async fn interrupt_when_due(
-        &self,
-        interrupter: &watch::Sender<bool>,
-        earliest: Instant,
-        settling: &OnceLock<Instant>,
-    ) -> Infallible {
-        let is_late = || {
-            self.is_overdue()
-                && Instant::now() > earliest
-                && settling
-                    .get()
-                    .is_none_or(|since| since.elapsed() > FINAL_CHECKS_TIME)
+    /// Whether a run is to end after its present episode. One that has had its share goes on if no further run would fit into the hunt.
+    fn is_last_episode(&self, phases: &Phases) -> bool {
+        let has_had_share = |load: &Instant| {
+            load.elapsed() > self.share_of_run().max((*load - phases.start) * LOADS_PER_START)
         };
-        while !*self.stop.borrow() && !is_late() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        interrupter.send_replace(true);
-        // The run still has to heal its faults and write its record.
-        std::future::pending().await
+        self.time_left().is_zero()
+            || self.scheduler.is_draining()
+            || (phases.load.get().is_some_and(has_had_share) && self.time_for_load().is_some())
+    }
+
+    /// Whether a run is to be interrupted. A repetition gets the time of the first load, even if the hunt is over.
+    fn is_late(&self, planned: &Planned, phases: &Phases) -> bool {
+        self.is_overdue()
+            && match (phases.final_checks.get(), planned.repeats) {
+                (Some(since), _) => since.elapsed() > FINAL_CHECKS_TIME,
+                (None, Some(load)) => phases
+                    .load
+                    .get()
+                    .is_some_and(|since| since.elapsed() > load + GRACE_MIN),
+                (None, None) => true,
+            }
     }
 }

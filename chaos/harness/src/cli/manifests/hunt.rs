@@ -61,9 +61,9 @@ impl HuntJobArgs {
     /// The Job and its claim. Returns an error message if its pods would refuse the options.
     pub(super) fn job(&self, shards: u32, namespace: &str, image: &str) -> Result<String, String> {
         let mut options = self.options.clone();
-        if self.parsed()?.takes_all_processors() {
+        if let Some(jobs) = self.parsed()?.jobs_within(PROCESSORS) {
             // A pod sees all processors of its machine.
-            options.push(format!("--jobs={PROCESSORS}"));
+            options.push(format!("--jobs={jobs}"));
         }
         // Kubernetes expands `$(NAME)`, and turns `$$` into `$`. A string of JSON is one of YAML.
         let quoted = options

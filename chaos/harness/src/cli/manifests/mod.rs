@@ -271,7 +271,8 @@ mod tests {
             "--resume",
             "--for",
             "8h",
-            hostile.replace('$', "$$")
+            hostile.replace('$', "$$"),
+            "--jobs=1"
         ]);
         assert_eq!(container(job)["args"], expected);
         let reader = parse(&["--namespace", "a", "--hunt-results", "--name", "007"]).unwrap();

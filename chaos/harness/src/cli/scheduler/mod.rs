@@ -3,6 +3,7 @@
 //! Each job has a thread and a runtime of its own, and holds a [`Slot`] for each of its runs. A job can ask to be [alone](Slot::be_alone):
 //! then no further run starts, and it waits until the others have ended.
 
+mod doubt;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -10,18 +11,20 @@ mod usage;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::str::FromStr;
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use hosts::place::Inventory;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use record::{CheckStatus, Outcome};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
+pub(super) use self::doubt::Doubt;
 use self::usage::{Meter, Usage};
 use super::parallel::processors;
-use crate::runner::{Engine, Finished, RunEvent};
+use crate::runner::{self, Engine, Executed, RunEvent, RunOptions, Steering};
 use crate::scenario::Scenario;
 
 /// The most jobs that a user may ask for.
@@ -30,19 +33,17 @@ pub(super) const JOBS_MAX: u32 = 1024;
 pub(super) const JOB_STACK_BYTES: usize = 8 << 20;
 /// Clusters also share a disk, which is not measured.
 const AUTOMATIC_JOBS_MAX: u32 = 16;
-const AUTOMATIC_JOBS_PER_CORE: u32 = 3;
-/// A further cluster starts only while this share of the processors is idle.
-const IDLE_SHARE_MIN: f64 = 0.25;
-/// What is expected of a cluster under load while none can be measured.
-const UNKNOWN_CLUSTER_CORES: f64 = 0.7;
-/// The least that is expected of one.
-const CLUSTER_CORES_MIN: f64 = 0.25;
+const AUTOMATIC_JOBS_PER_CORE: u32 = 4;
+/// A further cluster starts only if the present ones and other programs are expected to take at most this share of the processors.
+const BUSY_SHARE_MAX: f64 = 0.75;
+/// This share also has to be idle now: on a crowded machine, clusters take less than they need.
+const IDLE_SHARE_MIN: f64 = 0.15;
+/// A cluster whose load has not begun counts as this much of one, when the processors of a cluster are estimated.
+const STARTING_WEIGHT: f64 = 0.6;
 const CLUSTER_BYTES_MIN: u64 = 512 << 20;
-/// A load shows in the measured usage after this time.
-const WARM_UP: Duration = Duration::from_secs(5);
-/// The start of a cluster takes more than its load, and shows in the measured usage after this time.
+/// The start of a cluster shows in the measured usage after this time.
 const START_INTERVAL: Duration = Duration::from_secs(3);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The value of `--jobs`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,20 +86,6 @@ pub(super) fn needs_to_be_alone(scenario: &Scenario, given: Option<Jobs>) -> boo
     scenario.checks.latency.is_some() || (given.is_none() && (may_collide || is_large))
 }
 
-/// Whether the verdict may be due to other clusters on this machine. A proof in the history is not, and neither is a crash.
-pub(super) fn may_be_due_to_load(run: &Finished) -> bool {
-    let verdict = run.verdict();
-    let has_doubted_proof = || {
-        let mut checks = verdict.checks.iter();
-        checks.any(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some())
-    };
-    match verdict.outcome {
-        Outcome::Liveness | Outcome::Error => !run.has_crash,
-        Outcome::Inconclusive => !run.has_crash && !has_doubted_proof(),
-        Outcome::Pass | Outcome::Interrupted | Outcome::Violation => false,
-    }
-}
-
 pub(super) struct Scheduler {
     jobs: Jobs,
     state: Mutex<State>,
@@ -118,10 +105,10 @@ struct State {
 
 struct Occupant {
     since: Instant,
-    load_since: Option<Instant>,
+    is_loaded: bool,
     is_alone: bool,
-    has_cluster: bool,
-    had_company: bool,
+    /// That of its last run; absent until it has a cluster.
+    steering: Option<Steering>,
 }
 
 /// The right to run a cluster.
@@ -206,21 +193,20 @@ impl State {
         self.last_number += 1;
         let occupant = Occupant {
             since: Instant::now(),
-            load_since: None,
+            is_loaded: false,
             is_alone,
-            has_cluster: false,
-            had_company: false,
+            steering: None,
         };
         self.slots.insert(self.last_number, occupant);
         self.last_number
     }
 
     fn has_room(&mut self) -> bool {
-        let is_warm = |one: &&Occupant| one.load_since.is_some_and(|since| since.elapsed() >= WARM_UP);
-        let warm = self.slots.values().filter(is_warm).count();
+        let loaded = self.slots.values().filter(|one| one.is_loaded).count();
+        let starting = self.slots.len() - loaded;
         self.meter
-            .usage()
-            .is_some_and(|usage| fits(usage, warm, self.slots.len() - warm))
+            .usage(loaded as f64 + STARTING_WEIGHT * starting as f64)
+            .is_some_and(|usage| fits(usage, loaded, starting))
             && self
                 .slots
                 .values()
@@ -238,16 +224,13 @@ fn allow_open_files(jobs: u32) {
     }
 }
 
-/// Whether a further cluster fits beside those whose load is in `usage`, and those that are `starting`.
-fn fits(usage: Usage, warm: usize, starting: usize) -> bool {
-    let clusters = (warm + starting).max(1);
-    let cores_each = match warm {
-        0 => UNKNOWN_CLUSTER_CORES,
-        _ => (usage.own_cores / warm as f64).max(CLUSTER_CORES_MIN),
-    };
+/// Whether a further cluster fits beside those that are `loaded` and those that are `starting`.
+fn fits(usage: Usage, loaded: usize, starting: usize) -> bool {
+    let clusters = (loaded + starting).max(1);
     let bytes_each = (usage.own_bytes / clusters as u64).max(CLUSTER_BYTES_MIN);
-    // Beside the new cluster, as much again stays free.
-    usage.idle_cores - starting as f64 * cores_each >= usage.cores * IDLE_SHARE_MIN
+    usage.other_cores + clusters as f64 * usage.cluster_cores <= usage.cores * BUSY_SHARE_MAX
+        && usage.idle_cores >= usage.cores * IDLE_SHARE_MIN
+        // Beside the new cluster, as much again stays free.
         && usage.free_bytes >= (starting as u64 + 2) * bytes_each
 }
 
@@ -276,44 +259,44 @@ impl Slot<'_> {
 
     /// Lets other jobs have slots again.
     pub(super) fn share(&self) {
-        self.scheduler
-            .state()
-            .slots
-            .entry(self.number)
-            .and_modify(|own| own.is_alone = false);
+        self.change(|own| own.is_alone = false);
     }
 
-    /// Notes that a cluster starts in this slot.
-    pub(super) fn begin_run(&self) {
-        let mut state = self.scheduler.state();
-        state
-            .slots
-            .entry(self.number)
-            .and_modify(|own| own.has_cluster = true);
-        let mut running = Vec::from_iter(state.slots.values_mut().filter(|one| one.has_cluster));
+    fn change(&self, change: impl FnOnce(&mut Occupant)) {
+        self.scheduler.state().slots.entry(self.number).and_modify(change);
+    }
+
+    /// Notes that a cluster starts in this slot. Its run, and those in the other slots, learn that they have company.
+    pub(super) fn begin_run(&self) -> Steering {
+        let steering = Steering::default();
+        self.change(|own| own.steering = Some(steering.clone()));
+        let state = self.scheduler.state();
+        let running = Vec::from_iter(state.slots.values().filter_map(|one| one.steering.as_ref()));
         if running.len() > 1 {
-            running.iter_mut().for_each(|one| one.had_company = true);
+            running
+                .iter()
+                .for_each(|one| one.has_company.store(true, Ordering::Relaxed));
         }
+        steering
     }
 
-    /// Learns from the events of its run when the load begins.
-    pub(super) fn follow(&self, event: &RunEvent) {
-        if matches!(event, RunEvent::Ready { .. }) {
-            let mut state = self.scheduler.state();
-            state
-                .slots
-                .entry(self.number)
-                .and_modify(|own| own.load_since = Some(Instant::now()));
-        }
-    }
-
-    /// Whether another cluster has run beside that of this slot.
-    pub(super) fn had_company(&self) -> bool {
-        self.scheduler
-            .state()
-            .slots
-            .get(&self.number)
-            .is_some_and(|own| own.had_company)
+    /// Makes a run in this slot, which is interrupted when `supervise` returns.
+    pub(super) async fn run(
+        &self,
+        place: Option<&Inventory>,
+        scenario: &Scenario,
+        options: &RunOptions,
+        supervise: impl AsyncFnOnce(&Steering),
+        on_event: &(dyn Fn(RunEvent) + Send + Sync),
+    ) -> Executed {
+        let steering = self.begin_run();
+        let follow = |event| {
+            if matches!(event, RunEvent::Ready { .. }) {
+                self.change(|own| own.is_loaded = true);
+            }
+            on_event(event);
+        };
+        runner::run_until(place, scenario, options, supervise(&steering), &steering, &follow).await
     }
 }
 

@@ -7,14 +7,21 @@ use hosts::proc::{MachineStat, ProcessStat, Reader, line_number, machine_time, m
 use crate::cli::parallel::processors;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The use of processors is averaged over about this time, since a cluster is idle during an outage.
-const AVERAGE_SECONDS: f64 = 4.0;
+/// The idle time of the machine is averaged over about this time.
+const MACHINE_SECONDS: f64 = 3.0;
+/// What programs take is averaged over longer, since a cluster is idle during an outage.
+const CLUSTER_SECONDS: f64 = 20.0;
+/// What is expected of a cluster before any was measured.
+const UNKNOWN_CLUSTER_CORES: f64 = 0.8;
 
 /// Processors are in cores, and memory is in bytes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Usage {
     pub(super) cores: f64,
-    pub(super) own_cores: f64,
+    /// What one cluster takes under load, with its clients.
+    pub(super) cluster_cores: f64,
+    /// What other programs take.
+    pub(super) other_cores: f64,
     pub(super) idle_cores: f64,
     pub(super) own_bytes: u64,
     pub(super) free_bytes: u64,
@@ -36,8 +43,8 @@ struct Reading {
 }
 
 impl Meter {
-    /// The usage; absent until there are two readings.
-    pub(super) fn usage(&mut self) -> Option<Usage> {
+    /// The usage while so many `clusters` run; absent until there are two readings.
+    pub(super) fn usage(&mut self, clusters: f64) -> Option<Usage> {
         if self
             .last
             .as_ref()
@@ -52,12 +59,18 @@ impl Meter {
         let own = rate(now.own_cpu, before.own_cpu);
         // A container may have fewer processors than are idle in its machine.
         let idle = rate(now.machine.idle, before.machine.idle).min(cores - own);
-        let weight = (seconds / AVERAGE_SECONDS).min(1.0);
-        let average = |old: Option<f64>, new: f64| old.map_or(new, |old| old + (new - old) * weight);
+        let others = cores - idle - own;
+        let (old_each, old_others, old_idle) =
+            self.usage.map_or((UNKNOWN_CLUSTER_CORES, others, idle), |old| {
+                (old.cluster_cores, old.other_cores, old.idle_cores)
+            });
+        let average = |old: f64, new: f64, share: f64| old + (new - old) * share.min(1.0);
         self.usage = Some(Usage {
             cores,
-            own_cores: average(self.usage.map(|old| old.own_cores), own),
-            idle_cores: average(self.usage.map(|old| old.idle_cores), idle),
+            // After a long gap, the number of clusters in it is unknown.
+            cluster_cores: average(old_each, own / clusters, INTERVAL.as_secs_f64() / CLUSTER_SECONDS),
+            other_cores: average(old_others, others, seconds / CLUSTER_SECONDS),
+            idle_cores: average(old_idle, idle, seconds / MACHINE_SECONDS),
             own_bytes: now.own_bytes,
             free_bytes: now.free_bytes,
         });

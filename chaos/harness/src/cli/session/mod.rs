@@ -205,11 +205,6 @@ impl<'a> Session<'a> {
                 verdict = error_verdict(&*error);
             }
         }
-        if attempt.is_unconfirmed {
-            verdict.outcome = Outcome::Inconclusive;
-            verdict.reason =
-                "a deadline was missed beside other clusters, which no run alone has confirmed".to_owned();
-        }
         if let Some(note) = attempt.note {
             print_stderr(&format!("note: {}: {note}", selected.label));
             verdict.reason += &format!("\nnote: {note}");

@@ -18,9 +18,10 @@ use super::{FolderLayout, PlannedRuns, Retry, Session, print_warnings};
 use crate::cli::display::RunDisplay;
 use crate::cli::print_stderr;
 use crate::cli::run::{RunArgs, options};
-use crate::cli::scheduler::{Jobs, Scheduler, Slot, may_be_due_to_load, needs_to_be_alone};
+use crate::cli::scheduler::{Doubt, Jobs, Scheduler, Slot, needs_to_be_alone};
 use crate::cli::selection::SelectedScenario;
-use crate::runner::{self, Engine, Finished};
+use crate::runner::Finished;
+use crate::testbed::wait_for_interrupt;
 
 /// A run that has ended.
 pub(super) struct Attempt {
@@ -34,8 +35,6 @@ pub(super) struct Attempt {
     pub(super) abort_notice: Option<String>,
     /// What the run has given beside other clusters, if it was repeated alone.
     pub(super) note: Option<String>,
-    /// Whether it has missed a deadline beside other clusters, and not alone. It then counts as inconclusive.
-    pub(super) is_unconfirmed: bool,
 }
 
 impl Attempt {
@@ -43,6 +42,28 @@ impl Attempt {
         self.finished
             .as_ref()
             .map_or(Outcome::Error, |run| run.verdict().outcome)
+    }
+
+    /// Adds a note about the run beside other clusters. If the doubt about that one `remains`, this one is neither a pass nor a find.
+    fn noting(mut self, note: String, remains: bool) -> Attempt {
+        let verdict = self
+            .finished
+            .as_mut()
+            .ok()
+            .and_then(|finished| finished.run.verdict.as_mut());
+        if let Some(verdict) =
+            verdict.filter(|verdict| remains && matches!(verdict.outcome, Outcome::Pass | Outcome::Liveness))
+        {
+            verdict.outcome = Outcome::Inconclusive;
+            verdict.reason.insert_str(
+                0,
+                "a deadline was missed beside other clusters, which no run alone has confirmed\n",
+            );
+        }
+        Attempt {
+            note: Some(note),
+            ..self
+        }
     }
 }
 
@@ -208,43 +229,34 @@ impl<'a> Runs<'a> {
         name: &str,
         slot: &mut Slot<'_>,
     ) -> Attempt {
-        let is_shared = self.arguments.engine == Engine::Process && slot.had_company();
-        let Some(finished) = first
+        let Some((finished, doubt)) = first
             .finished
             .as_ref()
             .ok()
-            .filter(|run| is_shared && may_be_due_to_load(run))
+            .and_then(|run| Some((run, Doubt::of(run)?)))
         else {
             return first;
         };
         let (verdict, folder) = (finished.verdict(), finished.folder.path());
-        let has_missed = verdict.outcome == Outcome::Liveness;
         let mut kept = folder.as_os_str().to_owned();
         kept.push(".beside-others");
         slot.be_alone().await;
         if self.is_over() || std::fs::rename(folder, &kept).is_err() {
-            let note = Some("other clusters ran beside it, and it was not repeated alone".to_owned());
-            return Attempt {
-                note,
-                is_unconfirmed: has_missed,
-                ..first
-            };
+            let note = "other clusters ran beside it, and it was not repeated alone".to_owned();
+            return first.noting(note, doubt.remains(None));
         }
-        let note = Some(format!(
+        let note = format!(
             "repeated alone; beside other clusters, {} gave {}: {}",
             Path::new(&kept).display(),
             verdict.outcome.name(),
             verdict.reason.lines().next().unwrap_or_default(),
-        ));
+        );
         let name = format!("{name}, again and alone");
         let alone = self
             .execute(selected, &name, first.subfolder, first.seed, slot)
             .await;
-        Attempt {
-            note,
-            is_unconfirmed: has_missed && alone.outcome() == Outcome::Pass,
-            ..alone
-        }
+        let remains = doubt.remains(Some(alone.outcome()));
+        alone.noting(note, remains)
     }
 
     async fn execute(
@@ -269,20 +281,14 @@ impl<'a> Runs<'a> {
                     }
                     let display = self.display(selected, name, seed);
                     let on_event = |event| {
-                        slot.follow(&event);
                         if let Some(display) = &display {
                             display.event(event);
                         }
                     };
-                    slot.begin_run();
-                    let executed = runner::run(
-                        self.place,
-                        &selected.scenario,
-                        &options,
-                        self.interrupt.clone(),
-                        &on_event,
-                    )
-                    .await;
+                    let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
+                    let executed = slot
+                        .run(self.place, &selected.scenario, &options, interrupted, &on_event)
+                        .await;
                     display.into_iter().for_each(RunDisplay::finish);
                     (
                         options.command,
@@ -299,7 +305,6 @@ impl<'a> Runs<'a> {
             finished,
             abort_notice,
             note: None,
-            is_unconfirmed: false,
         }
     }
 

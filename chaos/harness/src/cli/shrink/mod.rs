@@ -1,5 +1,6 @@
 //! `chaos shrink`.
 
+mod real_clock;
 mod search;
 mod trials;
 
@@ -11,6 +12,7 @@ use clap::Args;
 use record::EvidenceLevel;
 use reports::record::{DEFAULT_RUNS_ROOT, Outcome, default_run_path, unix_time_ms};
 
+pub(super) use self::real_clock::try_real_clock;
 pub(super) use self::search::{Effort, Shrinking, shrink_run};
 use self::search::{Smallest, describe};
 pub(super) use self::trials::remove;

@@ -2,7 +2,6 @@
 //!
 //! For each accepted scenario, one run that reproduced the failure is kept until the search ends.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,7 +17,7 @@ use super::super::recorded_run::RecordedRun;
 use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, print_timed, progress_bar};
 use super::search::Effort;
-use crate::runner::{self, Engine, Finished, RunEvent, SCENARIO_FILE};
+use crate::runner::{self, Engine, Finished, RunEvent, SCENARIO_FILE, Steering};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
@@ -61,6 +60,8 @@ pub(super) struct TrialRunner {
     pub(super) runs: u32,
     /// The number of runs with a verdict about the store.
     pub(super) decided_runs: u32,
+    /// How many of those were inconclusive.
+    pub(super) inconclusive_runs: u32,
     /// Whether a run has ended with an error.
     pub(super) had_errors: bool,
     /// How often the recorded scenario has reproduced the failure.
@@ -113,6 +114,7 @@ impl TrialRunner {
             takes_fresh_seeds: false,
             runs: 0,
             decided_runs: 0,
+            inconclusive_runs: 0,
             had_errors: false,
             recorded_rate: Rate::default(),
         }
@@ -159,6 +161,7 @@ impl TrialRunner {
                     halted_at,
                 )
             };
+            self.inconclusive_runs += u32::from(verdict.outcome == Outcome::Inconclusive);
             if verdict.outcome == Outcome::Error {
                 self.had_errors = true;
                 self.print_line(&format!("  run failed with an error: {}", verdict.reason));
@@ -230,16 +233,12 @@ impl TrialRunner {
         // The path that the scenario has if this run is kept.
         let path = self.folder.join(EXAMPLE_FOLDER).join(SCENARIO_FILE);
         let options = options(&self.arguments, path.display(), folder.to_owned(), seed)?;
-        let (stop, stopped) = watch::channel(false);
         let mut interrupt = self.interrupt.clone();
         let stopping = async {
             tokio::select! {
                 _ = interrupt.wait_for(|wanted| *wanted) => {}
                 () = tokio::time::sleep_until(until) => {}
             }
-            stop.send_replace(true);
-            // The run still has to heal its faults and write its record.
-            std::future::pending::<Infallible>().await
         };
         let on_event = |event| {
             if let RunEvent::Progress { elapsed, total, .. } = event {
@@ -247,10 +246,15 @@ impl TrialRunner {
                 self.show_progress(&format!("{} of {}", Span(elapsed), Span(total)));
             }
         };
-        let executed = tokio::select! {
-            executed = runner::run(self.place.as_ref(), scenario, &options, stopped, &on_event) => executed,
-            never = stopping => match never {},
-        };
+        let executed = runner::run_until(
+            self.place.as_ref(),
+            scenario,
+            &options,
+            stopping,
+            &Steering::default(),
+            &on_event,
+        )
+        .await;
         match (executed.result, executed.abort_notice) {
             (result, None) => Ok(result?),
             (Ok(_), Some(notice)) => Err(notice.into()),

@@ -30,6 +30,8 @@ pub(crate) struct Wakeup {
     pub(crate) at: Nanos,
     /// Events that wake the runner before `at`.
     pub(crate) awaited: Vec<Awaited>,
+    /// Whether a step waits for a state of the nodes, which raises no event.
+    pub(crate) awaits_condition: bool,
 }
 
 /// The state of the runner's faults, as episodes need it.
@@ -47,6 +49,7 @@ impl Wakeup {
     pub(crate) const NEVER: Wakeup = Wakeup {
         at: Nanos::MAX,
         awaited: Vec::new(),
+        awaits_condition: false,
     };
 
     /// Makes the runner wake up no later than `time`.

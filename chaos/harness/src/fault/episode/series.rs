@@ -15,10 +15,10 @@ use engine::groups::Shape;
 use record::{EpisodeRun, Episodes, LoadChange, Nanos, ServiceWait};
 
 use super::order::{Faults, Order, Wakeup};
-use super::steps::{POLL_INTERVAL, Steps, nanos};
+use super::steps::{POLL_INTERVAL, Steps};
 use super::{Episode, Step};
 use crate::fault::Obligations;
-use crate::syntax::{Occurrence, Spanned, Time};
+use crate::syntax::{Occurrence, Spanned, Time, to_nanos};
 use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
@@ -182,7 +182,7 @@ impl Series {
                     } else {
                         let load = self.plan.episodes[record.index].load;
                         let after = load.and_then(|load| load.after).unwrap_or(Time::ZERO.into());
-                        Stage::Restore(now + nanos(after.at(self.plan.failover_time)))
+                        Stage::Restore(now + to_nanos(after.at(self.plan.failover_time)))
                     }
                 }
                 Stage::Close if self.background.as_ref().is_some_and(|steps| !steps.is_over()) => {
@@ -251,8 +251,8 @@ impl Series {
         } else {
             obligations.deadline
         };
-        let is_too_short = matches!(then, Then::End) && testbed.now() < since + nanos(LAST_QUIET_MIN);
-        if is_too_short || testbed.now() < since + nanos(length) {
+        let is_too_short = matches!(then, Then::End) && testbed.now() < since + to_nanos(LAST_QUIET_MIN);
+        if is_too_short || testbed.now() < since + to_nanos(length) {
             wakeup.by(testbed.now() + POLL_INTERVAL);
             return None;
         }
@@ -290,7 +290,7 @@ impl Series {
         let plan = &self.plan;
         while let Some(episode) = plan.episodes.get(self.upcoming.0) {
             let (index, repetition) = self.upcoming;
-            let fits = || testbed.now() + nanos(episode.longest(plan.failover_time)) <= end;
+            let fits = || testbed.now() + to_nanos(episode.longest(plan.failover_time)) <= end;
             if repetition == episode.repetitions() || (self.load.is_none() && !fits()) {
                 self.upcoming = (index + 1, 0);
                 continue;
@@ -321,7 +321,7 @@ impl Series {
                 // The writes of probes would end an idle period.
                 self.probed_after = self.record.runs.len();
                 let before = load.before.unwrap_or(Time::ZERO.into());
-                return Stage::Settle(testbed.now() + nanos(before.at(plan.failover_time)));
+                return Stage::Settle(testbed.now() + to_nanos(before.at(plan.failover_time)));
             }
             self.upcoming.1 += 1;
             self.record.runs.push(EpisodeRun {

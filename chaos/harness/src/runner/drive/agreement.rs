@@ -38,16 +38,17 @@ pub(super) struct Readers {
 }
 
 impl Readers {
-    /// Leaves out the damaged nodes, which may have been among those that were `serving`.
+    /// Leaves out the damaged and the `overdue` nodes, which may have been among those that were `serving`.
     pub(super) fn new(
         mut clients: Vec<(String, Client)>,
         serving: usize,
         damage: &DamageLog,
+        overdue: &[String],
         is_slow: bool,
     ) -> Readers {
         let silent = clients.len() - serving;
         let has_damage = clients.iter().any(|(node, _)| damage.lasts(node));
-        clients.retain(|(node, _)| !damage.lasts(node));
+        clients.retain(|(node, _)| !damage.lasts(node) && !overdue.contains(node));
         Readers {
             readers_max: if is_slow { 1 } else { READERS_MAX },
             has_shards: clients.iter().any(|(_, client)| client.target().has_shards()),

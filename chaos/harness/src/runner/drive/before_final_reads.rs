@@ -40,8 +40,8 @@ impl Driver<'_> {
         let deadline = record.convergence_deadline(scenario);
         let nodes = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let keys = self.all_keys(workload);
-        let (sound, since) = (damage.sound(&nodes), Instant::now());
-        let readers = self.readers(damage)?;
+        let (sound, since) = (record.awaited(damage.sound(&nodes)), Instant::now());
+        let readers = self.readers(damage, record)?;
         let comparison = if !serves {
             Comparison::NotServing
         } else if let Some(mut digests) =
@@ -86,9 +86,15 @@ impl Driver<'_> {
         (0..self.keys.count()).map(|key| workload.key(key)).collect()
     }
 
-    pub(super) fn readers(&self, damage: &DamageLog) -> Result<Readers, Failure> {
+    pub(super) fn readers(&self, damage: &DamageLog, record: &RunRecord) -> Result<Readers, Failure> {
         let clients = node_reads::clients(self.run.scenario, &self.service)?;
-        Ok(Readers::new(clients, self.serving, damage, self.is_slow))
+        Ok(Readers::new(
+            clients,
+            self.serving,
+            damage,
+            &record.overdue_nodes,
+            self.is_slow,
+        ))
     }
 
     /// Whether a client program gets a write acknowledged at once if it is started again: with the time for one attempt at each node.

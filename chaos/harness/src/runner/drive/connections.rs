@@ -55,7 +55,7 @@ impl Driver<'_> {
         Some(target.expect("a store knows the settings of its own clients"))
     }
 
-    /// A reader for each replica. It uses the strongest reads, or else local reads, which a follower may serve too.
+    /// A reader for each replica. It has the strongest reads, and local reads, which a follower may serve too.
     pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
         let replicas = replicas(&service.names(), &self.guarantees, &self.monitor.samples());

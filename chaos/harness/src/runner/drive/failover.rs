@@ -86,8 +86,8 @@ pub(super) async fn measure(
     let has_roles = scenario.cluster.target.offers(Capability::Leader);
     let (mut times, mut is_sure) = (Vec::new(), true);
     let settle_time = scenario.tolerance().settle_time.unwrap_or_default();
-    sleep(settle_time).await;
     for _ in 0..FAILOVERS {
+        sleep(settle_time).await;
         let reported = if has_roles {
             reported_leader(testbed).await
         } else {
@@ -128,10 +128,13 @@ pub(super) async fn measure(
             .await
             .map_err(unsettled)?;
         writer.finish().await;
-        sleep(settle_time).await;
         if is_sure && times[0] >= SLOW_FAILOVER {
             break;
         }
+    }
+    // The first episode waits by itself.
+    if !scenario.faults.is_empty() {
+        sleep(settle_time).await;
     }
     let failover_time = typical(&times, is_sure);
     let times = Vec::from_iter(times.iter().map(|time| format!("{} ms", time.as_millis())));

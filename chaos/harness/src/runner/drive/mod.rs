@@ -6,6 +6,7 @@ mod capacity;
 mod connections;
 mod failover;
 mod first_write;
+mod load;
 mod missing_key;
 mod node_reads;
 mod pacing;
@@ -18,45 +19,37 @@ mod shard_probes;
 mod strong_reads;
 
 use std::net::SocketAddr;
-use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use engine::run::{GroupLoad, run_groups};
 use loadgen::target::Target;
-use loadgen::{
-    Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outputs, Route, RunClock, RunData, Workload,
-};
+use loadgen::{Client, ClientOptions, Route, RunClock};
 use reports::record::NodeSample;
 use stores::target::RangeOptions;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 pub(super) use self::failover::check_measurable;
 pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
-use self::pacing::PROLONGATION_MAX;
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
-use self::services::NodeClients;
-use self::settle::FinalReadInput;
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
 use super::keys::Keys;
 use super::online::{Grounds, Missing, OnlineChecker};
 use super::quota::QuotaMeter;
 use super::recorder::{ClientRecorder, Recorder};
-use super::roles::RoleTracker;
 use super::{Run, RunEvent, adapter};
 use crate::clients::{self, Clients};
 use crate::doctor::PortWatch;
-use crate::fault::{FaultProgress, FaultRunner, Pacer};
+use crate::fault::Pacer;
 use crate::locks::LockClients;
 use crate::monitor::Monitor;
-use crate::probes::Prober;
 use crate::scenario::{AtEachNode, Reads, Scenario};
 use crate::store::{Guarantees, Settings, has_terms};
-use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
+use crate::testbed::{Abort, Processes, Service, Stall, StallMonitor, Testbed, wait_for_interrupt};
 use crate::transactions::TransactionClients;
-use crate::verdict::{LoadPeriod, RunRecord, invariants};
+use crate::verdict::{RunRecord, invariants};
 
 /// Time for the nodes to agree on who leads. Sentinels correct the role of a server after ten seconds or more. PostgreSQL needs half a
 /// minute for its first start if the machine is busy.
@@ -80,8 +73,10 @@ struct Driver<'a> {
     abort: Abort,
     /// Set if the nodes have a quota that others need too.
     quota: Option<QuotaMeter>,
-    /// Set if the run measures its deadlines.
+    /// Set if the load waits for the store.
     pacer: Option<Pacer>,
+    /// The number of operations of the load that have succeeded.
+    acknowledged: Arc<AtomicU64>,
     /// How many nodes answered reads before the load.
     serving: usize,
     /// The same for the probe key of each shard.
@@ -169,6 +164,7 @@ pub(super) async fn drive(
         abort: testbed.errors().abort.clone(),
         quota,
         pacer: pacing::pacer(run, start),
+        acknowledged: Arc::default(),
         serving,
         serving_shards,
         at_each_node,
@@ -193,6 +189,10 @@ impl Driver<'_> {
         let (mut record, final_read_input) = self.run_load(testbed, &mut prober).await?;
         record.locks = locks.finish().await;
         transactions.stop().await;
+        if record.missed_wait().is_some() {
+            // They decide whether a node has had its time.
+            record.stalls = stalls(monitor.as_ref(), testbed).await;
+        }
         if !record.interrupted && self.online.halt().is_none() {
             on_event(RunEvent::Settling);
             let mut interrupt = self.run.interrupt.clone();
@@ -236,8 +236,7 @@ impl Driver<'_> {
             }
         };
         record.requests = self.monitor.log().requests().all();
-        record.stalls = monitor.as_ref().map(StallMonitor::stalls).unwrap_or_default();
-        record.stalls.extend(testbed.stalls().await);
+        record.stalls = stalls(monitor.as_ref(), testbed).await;
         drop(clients);
         record.client_breaks.extend(self.client_breaks());
         // Only the samples have shown what the nodes report.
@@ -301,239 +300,10 @@ impl Driver<'_> {
         }
     }
 
-    /// A client for the strongest read of the store and the keys for it, if the reads of the load are weaker.
-    fn strong_reader(&self, config: &LoadConfig) -> Result<Option<(Client, Workload)>, Failure> {
-        let Some(target) = self.strongest_target() else {
-            return Ok(None);
-        };
-        let options = client_options(self.run.scenario, &self.service, Reads::Linearizable);
-        let client = connect_with(target, &self.service, options)?;
-        // The load reports a workload that is invalid.
-        Ok(Workload::new(config.workload.clone(), config.seed)
-            .ok()
-            .map(|workload| (client, workload)))
-    }
-
-    /// The hook for the load generator, which tells faults what clients see, and stops the load after a violation, or before the quota
-    /// is full.
-    fn event_hook(&self) -> Option<EventWatch> {
-        let (quota, pacer) = (self.quota.clone(), self.pacer.clone());
-        let (events, mut check) = (self.monitor.events().clone(), self.online.event_hook());
-        let count_keys = self.keys.event_hook();
-        Some(Box::new(move |event| {
-            count_keys(event);
-            events.follow(event);
-            if let Some(pacer) = &pacer {
-                pacer.follow(event);
-            }
-            if quota.as_ref().is_none_or(|quota| quota.count(event)) {
-                check
-                    .as_mut()
-                    .map_or(ControlFlow::Continue(()), |check| check(event))
-            } else {
-                ControlFlow::Break(())
-            }
-        }))
-    }
-
-    /// Runs the load, with the strong reads beside it, until it is over or something stops it.
-    async fn generate_load(
-        &self,
-        config: LoadConfig,
-        client: Client,
-        groups: Option<GroupLoad>,
-        strong_reader: Option<(Client, Workload)>,
-        outputs: Outputs,
-        end: impl Future<Output = ()> + Send,
-    ) -> Result<RunData, LoadError> {
-        let (scenario, on_event) = (self.run.scenario, self.run.on_event);
-        let mut roles = RoleTracker::default();
-        let mut progress = |progress: &loadgen::Progress| {
-            roles.changes(&self.monitor).into_iter().for_each(on_event);
-            on_event(RunEvent::Progress {
-                elapsed: progress.elapsed,
-                total: match &self.pacer {
-                    Some(pacer) => progress
-                        .elapsed
-                        .max(scenario.duration.0 + Duration::from_nanos(pacer.delay())),
-                    None if scenario.episodes.is_empty() => progress.total,
-                    None => progress.elapsed.max(scenario.duration.0),
-                },
-                counts: progress.counts,
-                ok_per_second: progress.ok_per_second,
-            });
-        };
-        let (mut interrupt, online) = (self.run.interrupt.clone(), self.online.clone());
-        let abort = self.abort.clone();
-        let stop = async move {
-            tokio::select! {
-                () = end => {}
-                () = abort.requested() => {}
-                () = wait_for_interrupt(&mut interrupt) => {}
-                // A response with a violation stops the load by itself, but a sample with one does not.
-                () = online.halted() => {}
-                () = self.ended_early() => {}
-            }
-        };
-        let strong_reads = async {
-            match &strong_reader {
-                Some((client, keys)) => {
-                    strong_reads::read(client, keys, scenario.workload.timeout.0, &self.sink()).await
-                }
-                None => std::future::pending().await,
-            }
-        };
-        let shard_probes = async {
-            match &self.shards {
-                Some(shards) => {
-                    shards
-                        .keep_writing(
-                            scenario.total_rate().filter(|_| self.is_slow),
-                            self.clock,
-                            self.monitor.events(),
-                        )
-                        .await
-                }
-                None => std::future::pending().await,
-            }
-        };
-        let load = async {
-            match groups {
-                Some(groups) => {
-                    run_groups(config, groups, client, self.clock, outputs, &mut progress, stop).await
-                }
-                None => loadgen::run(config, client, self.clock, outputs, progress, stop).await,
-            }
-        };
-        tokio::select! {
-            load = load => load,
-            never = strong_reads => match never {},
-            never = shard_probes => match never {},
-            never = self.watch_missing_keys() => match never {},
-        }
-    }
-
-    fn fault_runner(&self) -> FaultRunner {
-        let (scenario, seed) = (self.run.scenario, self.run.options.seed);
-        let faults = if self.run.is_external() {
-            FaultRunner::for_external_cluster(seed)
-        } else {
-            FaultRunner::new(seed)
-        };
-        let mut obligations = scenario.obligations();
-        if let (Some(obligations), Some(pacer)) = (&mut obligations, &self.pacer) {
-            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
-        }
-        let mut faults = faults
-            .with_obligations(obligations)
-            .with_episodes(scenario.episode_plan(seed));
-        faults.pacer.clone_from(&self.pacer);
-        if let Some(series) = &mut faults.episodes {
-            series.last_episode = Arc::clone(self.run.last_episode);
-        }
-        faults
-    }
-
-    /// Runs the load and injects the faults.
-    async fn run_load(
-        &self,
-        testbed: &mut Processes,
-        prober: &mut Prober<NodeClients>,
-    ) -> Result<(RunRecord, FinalReadInput), Failure> {
-        let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
-        let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
-        let mut config = scenario.load_config(seed);
-        self.keys.name(&mut config.workload);
-        if self.pacer.is_some() {
-            config.duration += PROLONGATION_MAX;
-        }
-        let (client, groups) = self.load_clients().await?;
-        let strong_reader = self.strong_reader(&config)?;
-        let begin = self.clock.now();
-        let (failed, faults_over, load_over) = (Notify::new(), Notify::new(), Notify::new());
-        let plan = scenario.expand();
-        let load = async {
-            let end = async {
-                if scenario.episodes.is_empty() {
-                    self.end_of_load(begin, &plan).await;
-                } else {
-                    faults_over.notified().await;
-                }
-            };
-            let load = self
-                .generate_load(config, client, groups, strong_reader, outputs, end)
-                .await;
-            load_over.notify_one();
-            if load.is_err() {
-                failed.notify_one();
-            }
-            load
-        };
-        let (mut faults, pacer) = (self.fault_runner(), self.pacer.as_ref());
-        let report = |told: FaultProgress| {
-            crate::panics::planted();
-            self.online.note_fault();
-            on_event(RunEvent::Fault {
-                at: told.at,
-                number: told.number,
-                step: told.step,
-                what: told.what,
-            });
-        };
-        let inject_faults = async {
-            // Faults in progress are left as they are when the cluster is paused.
-            tokio::select! {
-                () = faults.run(testbed, prober, &plan, begin, scenario.duration.0, report) => {}
-                () = self.online.halted() => {}
-                () = self.ended_early() => {}
-                // Without load, faults show nothing.
-                () = failed.notified() => {}
-                () = self.abort.requested() => {}
-            }
-            pacer.inspect(|pacer| pacer.end_faults());
-            faults_over.notify_one();
-            let end = async {
-                tokio::select! {
-                    () = load_over.notified() => {}
-                    () = self.online.halted() => {}
-                }
-            };
-            testbed.tend_damaged_nodes_until(end).await;
-        };
-        let (load, ()) = tokio::join!(load, inject_faults);
-        // Paused nodes stay as they are, but an external cluster keeps running.
-        if self.online.halt().is_none() || self.run.is_external() {
-            faults.heal_all(testbed).await;
-            testbed.reset_links().await;
-        }
-        faults.injector.collect_proofs(testbed);
-        let load = load?;
-        let final_read_input = FinalReadInput {
-            workload: load.workload,
-            next_process: load.next_process,
-        };
-        let period = LoadPeriod {
-            load: load.load,
-            response_times: load.latency_totals.headline_latencies().clone(),
-            started: load.plan_start,
-            ended: load.last_operation_end,
-        };
-        let record = RunRecord {
-            interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
-            unsupported_checks: self.service.unsupported_checks.clone(),
-            settings_in_force: self.settings_in_force.clone(),
-            latencies: Some(load.latencies),
-            shard_waits: self.shards.iter().flat_map(ShardProbes::take_waits).collect(),
-            deadlines: self.deadlines(period.ended.saturating_sub(period.started)),
-            ..RunRecord::after_load(period, faults)
-        };
-        Ok((record, final_read_input))
-    }
-
     /// Waits until all nodes are paused, and saves the last sample of each beside its data. Returns all samples.
     ///
-    /// A paused node no longer answers. So `state.json` contains its last answer, which is at most one interval
-    /// (`SAMPLE_INTERVAL`) older than the data next to it, unless the node had stopped answering earlier. Its `time`
+    /// A paused node no longer answers. So `state.json` contains its last answer, which is at most one polling
+    /// interval older than the data next to it, unless the node had stopped answering earlier. Its `time`
     /// says when the answer came.
     async fn preserve_nodes(&self, testbed: &mut Processes) -> Result<Vec<NodeSample>, Failure> {
         if let Err(error) = testbed.pause_all().await {
@@ -551,6 +321,15 @@ impl Driver<'_> {
         }
         Ok(samples)
     }
+}
+
+/// The stalls so far, of this machine and of the others with nodes.
+async fn stalls(here: Option<&StallMonitor>, testbed: &Processes) -> Vec<Stall> {
+    [
+        here.map(StallMonitor::stalls).unwrap_or_default(),
+        testbed.stalls().await,
+    ]
+    .concat()
 }
 
 /// Connects a client to the cluster, through the proxies.

@@ -81,6 +81,30 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
+    /// After the last write: the nodes that have missed the deadline after an episode without a stall of the machine, and still answer no
+    /// read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
+    pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
+        let Some(wait) = record
+            .missed_wait()
+            .filter(|wait| crate::testbed::stalled(&record.stalls, wait.from, wait.until) == 0)
+        else {
+            return Vec::new();
+        };
+        // The next wait reports a client that cannot be made.
+        let mut late = clients(self.run.scenario, &self.service).unwrap_or_default();
+        late.retain(|(node, _)| wait.not_serving.contains(node));
+        let (seen, nodes) = (self.ask_for_last_write(&late).await, self.service.nodes.len());
+        // In some stores, sound followers answer no reads.
+        let is_out =
+            |response| response == Response::Gone || (response == Response::Silent && self.serving == nodes);
+        let out = Vec::from_iter(
+            seen.responses
+                .into_iter()
+                .filter_map(|(node, response)| is_out(response).then_some(node)),
+        );
+        if 2 * out.len() < nodes { out } else { Vec::new() }
+    }
+
     /// After the last write: waits for the nodes, with a deadline that counts from `since`.
     pub(super) async fn wait_for_nodes(
         &self,

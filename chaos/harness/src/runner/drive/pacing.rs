@@ -1,5 +1,6 @@
 //! Fits the deadlines and the length of a run to the times that its store is measured to need.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use record::Nanos;
@@ -7,7 +8,9 @@ use stores::store::Allows;
 
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
-use crate::fault::{Basis, Deadline, DeadlineEstimator, Pacer, PlannedFault};
+use crate::fault::{Basis, Deadline, DeadlineEstimator, Pacer, PlannedFault, TRAFFIC_PATIENCE};
+use crate::monitor::SAMPLE_INTERVAL;
+use crate::scenario::{Checks, Scenario};
 use crate::store::Assumption;
 use crate::syntax::Within;
 use crate::verdict::{CONVERGE_TIMEOUT, Deadlines};
@@ -17,15 +20,25 @@ pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
 /// If the last fault ends less than this before the end of the load, the load does not wait for a recovery.
 const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
 
-/// The pacer for a cluster that has taken `start` until its first write; absent if the run measures no deadlines.
+/// The pacer for a cluster that has taken `start` until its first write; absent if the load has nothing to wait for.
 pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     let scenario = run.scenario;
-    let file = scenario
+    let within = scenario.checks.recovers_within;
+    let Some(file) = scenario
         .cluster
         .target
         .file()
-        .filter(|_| scenario.measures_deadlines())?;
-    let within = scenario.checks.recovers_within;
+        .filter(|_| scenario.measures_deadlines())
+    else {
+        let waits = scenario.episodes.is_empty()
+            && has_writes(scenario)
+            && awaits_recovery(scenario, &scenario.expand());
+        let deadline = written(within).unwrap_or(Deadline::new(
+            Duration::from_nanos(TRAFFIC_PATIENCE),
+            Basis::Scenario,
+        ));
+        return waits.then(|| Pacer::new(DeadlineEstimator::new(Some(deadline), start)));
+    };
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file =
         in_file.map(|(limit, field)| Deadline::new(limit, Basis::StoreFile(file.cite(field.location()))));
@@ -36,6 +49,22 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
         pacer.adapt();
     }
     Some(pacer)
+}
+
+fn has_writes(scenario: &Scenario) -> bool {
+    let workload = &scenario.workload;
+    let mut mixes = workload
+        .groups
+        .iter()
+        .map(|group| group.mix)
+        .chain(workload.groups.is_empty().then_some(workload.mix));
+    mixes.any(|mix| [mix.put, mix.cas, mix.delete] != [0; 3])
+}
+
+/// Whether the load is planned to go on after the last fault.
+fn awaits_recovery(scenario: &Scenario, plan: &[PlannedFault]) -> bool {
+    let last = plan.iter().map(PlannedFault::end).max();
+    last.is_some_and(|last| last + RECOVERY_TIME_MIN <= scenario.duration.0)
 }
 
 /// The deadline, if the scenario gives a fixed one.
@@ -50,12 +79,22 @@ impl Driver<'_> {
         let Some(pacer) = &self.pacer else {
             return std::future::pending().await;
         };
-        let duration = self.run.scenario.duration.0;
-        let last = plan.iter().map(PlannedFault::end).max();
-        let awaits_recovery = last.is_some_and(|last| last + RECOVERY_TIME_MIN <= duration);
+        let scenario = self.run.scenario;
+        let end = begin + scenario.duration.0.as_nanos() as Nanos;
         pacer
-            .end_of_load(self.clock, begin + duration.as_nanos() as Nanos, awaits_recovery)
+            .end_of_load(self.clock, end, awaits_recovery(scenario, plan))
             .await;
+    }
+
+    /// At the end of the load, waits a little for the operations that a verdict needs. A greater `min_acknowledged` than the default is a
+    /// demand on the throughput, and is not waited for.
+    pub(super) async fn await_traffic(&self) {
+        let needed =
+            Checks::ACKNOWLEDGED_MIN.min(self.run.scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
+        let until = self.clock.now() + TRAFFIC_PATIENCE;
+        while self.acknowledged.load(Ordering::Relaxed) < needed && self.clock.now() < until {
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
+        }
     }
 
     /// The time for the first answer after the load.
@@ -79,7 +118,7 @@ impl Driver<'_> {
             None if need_not_agree => Deadline::new(CONVERGE_TIMEOUT, Basis::NeedNotAgree),
             None => estimator.measured(),
         };
-        Some(Deadlines {
+        scenario.measures_deadlines().then(|| Deadlines {
             recovery: estimator.recovery(),
             convergence,
             start: estimator.start.as_nanos() as Nanos,

@@ -18,6 +18,8 @@ use crate::verdict::{CONVERGE_TIMEOUT, RunRecord, have_converged, replicas};
 
 /// The final reads end after this time without an answer. Keys that are not read by then stay unread.
 pub(super) const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
+/// The time for followers to apply the last writes of the load, however long ago the last fault was.
+const SETTLE_TIME_MIN: Duration = Duration::from_secs(5);
 /// The value of the write after the load. A node that has it has all writes of the load.
 pub(super) const LAST_VALUE: &str = "last";
 /// ZooKeeper computes a digest at every 128th write, and it counts from the next one on.
@@ -58,11 +60,8 @@ impl Driver<'_> {
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
-        // A node that has missed its deadline is not awaited again, unless it may be a second leader, with stale final reads.
-        if record.episodes.waits.iter().all(|wait| wait.has_ended) || self.guarantees.may_fork() {
-            // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
-            testbed.wait_until_settled(SETTLE_TIMEOUT).await;
-        }
+        // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
+        testbed.wait_until_settled(self.time_to_settle(record)).await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
         let has_exact_samples = self.run.scenario.cluster.target.assumes(Assumption::ExactSamples);
@@ -107,7 +106,7 @@ impl Driver<'_> {
             let since = Instant::now().into();
             if self.wait_for_convergence(from, clients, damage, record).await == Digests::Missing {
                 let limit = record.convergence_deadline(self.run.scenario).limit;
-                let readers = self.readers(damage)?;
+                let readers = self.readers(damage, record)?;
                 let reads = readers.compare(&self.all_keys(workload), limit).await;
                 record.comparison = Some(Comparison::Reads(reads));
             }
@@ -126,6 +125,23 @@ impl Driver<'_> {
             record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, why.into())).collect();
         }
         Ok(())
+    }
+
+    /// What is left of the time in which the nodes are to agree on a leader. It counts from the last healing, like the deadline.
+    fn time_to_settle(&self, record: &RunRecord) -> Duration {
+        // A second leader would give stale final reads.
+        if self.guarantees.may_fork() {
+            return SETTLE_TIMEOUT;
+        }
+        if record.missed_wait().is_some() {
+            return Duration::ZERO;
+        }
+        let healed = record.windows.iter().filter_map(|window| window.healed).max();
+        let spent = self
+            .clock
+            .instant_of(healed.unwrap_or(record.load.ended))
+            .elapsed();
+        SETTLE_TIMEOUT.saturating_sub(spent).max(SETTLE_TIME_MIN)
     }
 
     fn record_reads(&self, reads: FinalReads, record: &mut RunRecord) -> Result<(), Failure> {
@@ -153,6 +169,7 @@ impl Driver<'_> {
         let last = self.write_last(&self.client, limit).await;
         record.final_write_acknowledged = Some(last.is_some());
         if let Some(index) = last {
+            record.overdue_nodes = self.overdue_nodes(record).await;
             clients
                 .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
                 .await;
@@ -173,17 +190,17 @@ impl Driver<'_> {
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
         let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
-        let names = damage.sound(&names);
+        let names = record.awaited(damage.sound(&names));
         let mut writes_left = WRITES_PER_DIGEST;
         // Others may write to an external cluster, and the reference store always has a digest.
         let may_read = !self.run.is_external() && self.run.scenario.cluster.target.file().is_some();
-        let began = self.clock.now();
+        let (began, is_still_out) = (self.clock.now(), !serves && record.missed_wait().is_some());
         loop {
             let samples = self.monitor.samples();
             if have_converged(&samples, &names, from, within, self.run.is_external()) {
                 return Digests::Reported;
             }
-            let is_over = std::time::Instant::now() > deadline;
+            let is_over = is_still_out || std::time::Instant::now() > deadline;
             let since = if is_over { began } else { began + DIGEST_TIMEOUT };
             if may_read && serves && lack_digests(&samples, &names, since) {
                 return Digests::Missing;

@@ -218,6 +218,9 @@ impl Scenario {
                 add(&[capability], field, None, count.location());
             }
         }
+        if let Some(rate) = self.fast_clock().and(self.clock_rate) {
+            add(&[Capability::Clocks], "clock_rate", None, rate.location());
+        }
         if let Some(locks) = &self.workload.locks {
             add(&[Capability::Locks], "locks", None, locks.location());
         }

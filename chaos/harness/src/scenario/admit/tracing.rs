@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hosts::place::Inventory;
-use tracer::Watch;
+use tracer::{FastClock, Watch};
 
 use super::{Need, Refusal, Scenario, Site};
 use crate::node::tracer::check;
@@ -36,7 +36,7 @@ impl Scenario {
         self.traced_needs().next().is_some()
     }
 
-    /// What the tracers have to watch, once the faults are drawn.
+    /// What the tracers have to watch, once the faults are drawn. A fast clock begins now.
     pub(crate) fn watch(&self) -> Watch {
         if !self.needs_tracer() {
             return Watch::default();
@@ -49,7 +49,19 @@ impl Scenario {
         let events = self
             .steps()
             .filter_map(|step| Some(watch_files(&[step.file_event()?.operation])));
-        let all = kinds.map(|kind| kind.node_effects().watch).chain(events);
+        let fast = self.fast_clock().map(|rate| Watch {
+            clocks: true,
+            drift: true,
+            fast_clock: Some(FastClock {
+                rate,
+                since_ms: record::unix_time_ms(),
+            }),
+            ..Watch::default()
+        });
+        let all = kinds
+            .map(|kind| kind.node_effects().watch)
+            .chain(events)
+            .chain(fast);
         all.filter(|watch| !watch.clocks || self.is_traced_for(Capability::Clocks))
             .fold(Watch::default(), Watch::and)
     }
@@ -84,6 +96,12 @@ impl Scenario {
                 capability == Capability::Clocks,
             )
             .is_ok()
+    }
+
+    /// Whether the clocks of the nodes can be sped up on this machine.
+    pub(crate) fn may_have_fast_clock(&self, executable: &Path) -> bool {
+        let (store, needed) = (&self.cluster.target.value, Capability::Clocks);
+        store.offers(needed) && !store.injects_own_faults() && self.can_trace(needed, None, executable)
     }
 
     /// Whether a hunt cuts the power at operations on files. The simulator does that for the reference store, many times as often.

@@ -192,6 +192,7 @@ impl Generator {
         }
         if self.version() > 1
             && scenario.workload.locks.is_none()
+            && scenario.fast_clock().is_none()
             && self.offers(Capability::Locks, &scenario.cluster.target)
             && Topic::Locks.deal(&LOCKS, 1, seed, 0)[0]
         {

@@ -78,6 +78,8 @@ impl Facts<&RunRecord> {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Unfinished {
     pub(crate) interrupted: bool,
+    #[serde(default)]
+    pub(crate) has_panicked: bool,
     pub(crate) error: String,
 }
 

@@ -134,8 +134,12 @@ impl SavedRun {
     pub(crate) fn judge(&mut self, options: &CheckOptions) -> Judgement {
         let judgement = judge(&self.scenario, &mut self.record, options);
         match &self.unfinished {
-            // The error of a run hides no violation in the part of the history that it has written.
-            Some(unfinished) if judgement.verdict.outcome != Outcome::Violation => unfinished.judgement(),
+            // The error of a run hides no violation in the part of the history that it has written. A panic may have caused one.
+            Some(unfinished)
+                if unfinished.has_panicked || judgement.verdict.outcome != Outcome::Violation =>
+            {
+                unfinished.judgement()
+            }
             _ => judgement,
         }
     }

@@ -2,7 +2,7 @@
 
 use record::format::count;
 use record::requests::{Act, Request};
-use record::{CheckName, CheckStatus};
+use record::{CheckName, CheckStatus, Nanos};
 
 use super::{Facts, TimedCheck, conclude};
 use crate::analysis::{Period, seconds};
@@ -38,7 +38,10 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
     };
     let open = Period {
         from: request.asked,
-        until: request.ended.unwrap_or(facts.end),
+        until: request
+            .ended
+            .unwrap_or(facts.end)
+            .min(facts.record.interrupted_at.unwrap_or(Nanos::MAX)),
     };
     let stretches = facts.availability.stretches(needs).into_iter();
     let mut waits = stretches.map(|stretch| stretch.within(open));

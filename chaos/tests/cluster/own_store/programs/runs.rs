@@ -7,7 +7,7 @@ use std::process::Stdio;
 use reports::record::CheckStatus;
 
 use super::HERE;
-use crate::own_store::{Variant, passed_unless_thin};
+use crate::own_store::Variant;
 use crate::runs::{Scratch, chaos, faults, printed, without_deadlines};
 
 const KILL: &str = "name: short\nduration: 3s\nworkload: { rate: 100/s, mix: { put: 50, get: 50 } }\nfaults:\n  - kill: { target: \
@@ -55,9 +55,9 @@ fn episodes_run_on_the_roles_and_acknowledgements_of_a_client_program() {
          checks: { min_acknowledged: 10 }\nepisodes:\n- name: own\n  roles: { old: leader, a: follower }\n  steps:\n  \
          - kill: { id: crash, target: old, on: acknowledgement, for: 2T }\n  - pause: { target: a, after: crash, for: 1T }\n",
     );
-    passed_unless_thin(
-        &scratch,
+    printed(
         &scratch.run(&scenario, &["--target", &store(&scratch, "none")]),
+        0,
     );
     let faults = faults(&scratch);
     assert!(

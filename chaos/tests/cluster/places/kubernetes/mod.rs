@@ -1,5 +1,5 @@
 //! The manual, followed on a real Kubernetes cluster with one node, with no more rights than it names. The head of `kubernetes/cluster.sh` lists
-//! the programs that this needs. `.ci/soak kubernetes` runs it.
+//! the programs that this needs. `.ci/release kubernetes` runs it.
 
 mod cluster;
 
@@ -9,7 +9,7 @@ use self::cluster::{Cluster, kill_run};
 
 /// The login with few rights.
 const USER: &str = "ci";
-/// A pass, or a fault that met too little traffic to tell, as on a busy machine.
+/// A short hunt need not reach every situation.
 const NO_VIOLATION: [i32; 2] = [0, 4];
 /// Lists the Jobs and pods that runs have in their namespace.
 const LEFT: &str = "kubectl --namespace chaos-test get jobs,pods --output name";
@@ -39,7 +39,7 @@ fn with_namespace() -> Cluster {
 /// Writes an included scenario without its limits for the recovery and the traffic: the machine may be busy.
 fn write_patient(cluster: &Cluster, name: &str) {
     cluster.run(&format!(
-        "sed -e 's/recovers_within:.*/recovers_within: false/' -e 's/min_acknowledged:.*/min_acknowledged: 100/' \
+        "sed -e 's/recovers_within:.*/recovers_within: false/' \
          '{}/scenarios/{name}.yaml' > {name}.yaml",
         env!("CARGO_MANIFEST_DIR")
     ));
@@ -108,7 +108,7 @@ fn scenarios_pass_in_jobs_and_a_killed_run_leaves_none() {
         write_patient(&cluster, name);
     }
     let run = "chaos run leader-isolated.yaml leader-kill.yaml --on staging.yaml --out both";
-    let printed = cluster.exits_with(&NO_VIOLATION, USER, run);
+    let printed = cluster.exits_with(&[0], USER, run);
     assert_eq!(printed.matches("starting 3 pods").count(), 1);
     cluster.wait_until_silent(LEFT);
 
@@ -250,6 +250,6 @@ fn kill_and_pass(cluster: &Cluster, target: &str) {
     kill_run(cluster.run_until_injected(USER, &format!("partition.yaml {options} --out killed")));
     wait_until_added_containers_end(cluster);
     let run = format!("chaos run leader-isolated.yaml {options} --out passed");
-    cluster.exits_with(&NO_VIOLATION, USER, &run);
+    cluster.exits_with(&[0], USER, &run);
     wait_until_added_containers_end(cluster);
 }

@@ -19,7 +19,7 @@ use nix::libc::{
 
 use super::filter::{Argument, Filter};
 use super::thread::{Call, Thread, field};
-use crate::{ClockReadings, Skew, Watch};
+use crate::{ClockReadings, FastClock, Skew, Watch};
 use time::{Clock, NodeTime, SECOND};
 use timeouts::Wait;
 use vdso::Stub;
@@ -60,6 +60,8 @@ fn only_asks(call: &Call) -> bool {
 
 pub(super) struct Clocks {
     time: NodeTime,
+    /// The clocks without any skew.
+    base: FastClock,
     /// Each with the real time of its start.
     skews: BTreeMap<usize, (Skew, i64, ClockReadings)>,
     changes: u16,
@@ -77,6 +79,7 @@ impl Clocks {
     pub(super) fn new() -> Clocks {
         Clocks {
             time: NodeTime::of_machine(),
+            base: FastClock { rate: 1, since_ms: 0 },
             skews: BTreeMap::new(),
             changes: 0,
             processes: HashMap::new(),
@@ -141,6 +144,17 @@ impl Clocks {
         }
     }
 
+    pub(super) fn speed_up(&mut self, base: FastClock) {
+        self.base = base;
+        self.change(0);
+    }
+
+    /// How far the wall clock is ahead of one without a skew.
+    fn ahead(&self) -> i64 {
+        let elapsed = Clock::WALL.real() - self.base.since_ms.cast_signed() * 1_000_000;
+        self.time.ahead() - elapsed * (i64::from(self.base.rate) - 1)
+    }
+
     pub(super) fn add(&mut self, id: usize, skew: Skew) {
         self.skews
             .insert(id, (skew, Clock::MONOTONIC.real(), ClockReadings::default()));
@@ -151,8 +165,9 @@ impl Clocks {
         let Some((skew, since, readings)) = self.skews.remove(&id) else {
             return ClockReadings::default();
         };
-        let ahead_ns = self.time.ahead();
-        let drifted_ms = (skew.rate - 1.0) * (Clock::MONOTONIC.real() - since) as f64 / 1e6;
+        let ahead_ns = self.ahead();
+        let drifted_ms =
+            (skew.rate - 1.0) * f64::from(self.base.rate) * (Clock::MONOTONIC.real() - since) as f64 / 1e6;
         self.change(-skew.jump_ms - drifted_ms as i64);
         ClockReadings { ahead_ns, ..readings }
     }
@@ -160,10 +175,11 @@ impl Clocks {
     fn change(&mut self, jump_ms: i64) {
         self.changes = self.changes.wrapping_add(1);
         self.stubs.values().for_each(|stub| stub.divert(self.changes));
-        self.time
-            .set_rate(self.skews.values().map(|(skew, ..)| skew.rate).product());
+        self.time.set_rate(
+            self.skews.values().map(|(skew, ..)| skew.rate).product::<f64>() * f64::from(self.base.rate),
+        );
         self.time.jump(if self.skews.is_empty() {
-            -self.time.ahead()
+            -self.ahead()
         } else {
             jump_ms * 1_000_000
         });

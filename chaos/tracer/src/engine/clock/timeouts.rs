@@ -195,6 +195,10 @@ impl Wait {
             origin(&call).filter(|origin| *origin != Origin::Now || time.drifts() || earlier.is_some())?;
         let argument = call.arguments()[usize::from(index)];
         let given = form.read(stub, argument)?;
+        // Any timeout may end this much late, and a translation stops the call a second time. Go makes hundreds of these in a second.
+        if origin == Origin::Now && given <= MILLISECOND && time.real_span(given) < given {
+            return None;
+        }
         let real_span = |span: i64| match form {
             // A timer cannot be set again when a slow clock is healed, so it must not be prolonged.
             Form::Timer => time.real_span(span).min(span).max(1),

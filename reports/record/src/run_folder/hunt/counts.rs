@@ -22,6 +22,9 @@ pub struct HuntCounts {
     /// The number of inconclusive runs that missed a deadline beside other clusters, and not alone.
     #[serde(default)]
     pub unconfirmed: u64,
+    /// The number of inconclusive runs that have a verdict on safety: only their deadlines were not judged.
+    #[serde(default)]
+    pub safety_only: u64,
     /// Where the time of the jobs went.
     #[serde(default)]
     pub times: HuntTimes,
@@ -54,9 +57,9 @@ pub struct HuntTimes {
     pub between_episodes: Nanos,
     /// Final reads, judging and cleaning up.
     pub final_checks: Nanos,
-    /// Repeating runs alone, with the wait for the other jobs.
+    /// Repeating runs alone, with the wait for the other jobs. Those runs are in no other of these times.
     pub repeating: Nanos,
-    /// Shrinking finds.
+    /// Shrinking finds, and trying them on the real clock.
     pub shrinking: Nanos,
 }
 
@@ -123,12 +126,14 @@ impl HuntCounts {
             exclusions,
             proven_faults,
             unconfirmed,
+            safety_only,
             times,
         } = other;
         let [own, added] = [(self.proven_faults, self.runs()), (*proven_faults, other.runs())]
             .map(|(faults, runs)| faults.or((runs == 0).then_some(0)));
         self.proven_faults = own.zip(added).map(|(own, added)| own.saturating_add(added));
         raise(&mut self.unconfirmed, *unconfirmed);
+        raise(&mut self.safety_only, *safety_only);
         self.times.add(*times);
         for (outcome, runs) in outcomes {
             raise(self.outcomes.entry(*outcome).or_default(), *runs);

@@ -91,6 +91,9 @@ pub struct Checkpoint {
     pub open_runs: Vec<u64>,
     /// The time that runs had taken when a stop cut them short. The hunt gets it again.
     pub lost: Nanos,
+    /// The numbers of the runs that have missed a deadline beside other clusters, and were not repeated alone yet.
+    #[serde(default)]
+    pub to_repeat: Vec<u64>,
     /// The finds whose shrinking has not come to its end, by the directories of their runs.
     pub to_shrink: Vec<String>,
     /// The time that the shrinking of the other finds took.
@@ -136,9 +139,25 @@ pub struct Find {
     pub reproduction: Reproduction,
     /// For how long the first run waited in vain for the store, if `recovers_within` in the store file would shorten that wait.
     pub avoidable_wait: Option<Nanos>,
+    /// Set if the clocks of the first run were fast.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fast_clock: Option<FastClockFind>,
     /// In a merged hunt, the indexes of the shards with this find.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shards: Vec<u32>,
+}
+
+/// What has become of a find from a fast clock on the real one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FastClockFind {
+    /// How many times as fast as real time the clocks ran.
+    pub rate: u32,
+    /// Whether a node has crashed in that run.
+    pub has_crash: bool,
+    /// The number of runs with a verdict that have tried the find on the real clock.
+    pub tries: u32,
+    /// The directory of a run that has shown it on the real clock: one of those, or another of the hunt.
+    pub on_real_clock: Option<String>,
 }
 
 /// The result of shrinking a find.
@@ -296,7 +315,10 @@ impl Hunt {
     pub fn paths(&self) -> impl Iterator<Item = &str> {
         let shrunk = self.finds.iter().filter_map(Find::shrunk);
         let shrunk = shrunk.flat_map(|shrunk| [Some(&shrunk.scenario), shrunk.example.as_ref()]);
-        let finds = self.finds.iter().map(|find| Some(&find.folder));
+        let finds = self
+            .finds
+            .iter()
+            .flat_map(|find| [Some(&find.folder), find.on_real_clock()]);
         let runs = self.runs.iter().map(|run| run.folder.as_ref());
         shrunk.chain(finds).chain(runs).flatten().map(String::as_str)
     }
@@ -333,6 +355,25 @@ impl Find {
     /// Whether both stand for the same runs.
     pub fn is_same(&self, other: &Find) -> bool {
         (self.outcome, &self.check, &self.pattern) == (other.outcome, &other.check, &other.pattern)
+    }
+
+    /// The directory of a run that has shown the find on the real clock, if the first run had a fast one.
+    pub fn on_real_clock(&self) -> Option<&String> {
+        self.fast_clock.as_ref()?.on_real_clock.as_ref()
+    }
+
+    /// Whether only runs on a fast clock have shown the find.
+    pub fn needs_fast_clock(&self) -> bool {
+        self.fast_clock.is_some() && self.on_real_clock().is_none()
+    }
+
+    /// What the find says about the store. To a node, a fast clock is a slow machine, which may explain a missed deadline.
+    pub fn standing(&self) -> Outcome {
+        let has_crash = self.fast_clock.as_ref().is_some_and(|fast| fast.has_crash);
+        match self.outcome {
+            Outcome::Liveness if self.needs_fast_clock() && !has_crash => Outcome::Inconclusive,
+            outcome => outcome,
+        }
     }
 
     /// The scenario that reproduces the find, if there is one.

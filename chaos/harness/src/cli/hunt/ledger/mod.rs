@@ -1,5 +1,6 @@
 //! What a hunt has learnt so far, and what it has yet to do. It has no clock and no disk.
 
+mod follow_ups;
 #[cfg(test)]
 mod tests;
 
@@ -8,23 +9,23 @@ use std::time::Duration;
 
 use record::format::{count, plural};
 use record::{
-    Cells, CheckName, CheckStatus, Checkpoint, Find, Hunt, HuntCounts, HuntEnd, HuntRun, HuntTimes, Nanos,
-    NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
+    Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
+    HuntTimes, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
 };
 use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
+pub(super) use self::follow_ups::Search;
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
 use crate::scenario::{Generator, Scenario};
 use crate::symptom::Symptom;
+use crate::syntax::to_nanos;
 use crate::verdict::Exploration;
 
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
 /// The shortest load that is worth a run, in multiples of `T`: the quiet phase and an episode.
 const LOAD_MIN: u32 = 8;
-/// The smallest budget for shrinking. With less, not even a simulated search makes progress.
-const SHRINKING_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Ledger {
     /// The record of the hunt. Its finds keep their places.
@@ -33,14 +34,17 @@ pub(super) struct Ledger {
     checkpoint: Checkpoint,
     /// The runs that this process has started and not counted, each with the time of its start.
     under_way: BTreeMap<u64, Duration>,
-    /// The finds whose shrinking a stop has cut short, and that no job has taken yet.
+    /// The finds that wait for a job to shrink them.
     left_to_shrink: Vec<usize>,
     pub(super) crash_points: CrashPoints,
     pub(super) failover_times: FailoverTimes,
     errors_in_a_row: u32,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
+    /// The number of jobs that follow up on a find.
     shrinking: u32,
+    /// Whether a job repeats a run alone, or waits to do so.
+    is_repeating: bool,
     may_shrink: bool,
 }
 
@@ -62,12 +66,14 @@ pub(super) struct Ended<'a> {
 /// What stands behind a deadline that a run has missed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Confirmation {
-    /// The run has missed none, or was alone.
+    /// The run has missed none, or was alone, or had a fast clock.
     NotNeeded,
     /// It ran beside other clusters, and counts towards an earlier find of its check.
     ByEarlierFind,
     /// It ran beside other clusters, and its outcome is inconclusive.
     Missing,
+    /// It has repeated such a run alone.
+    OfEarlierRun,
 }
 
 /// What to keep of a run, and whether it found something new.
@@ -80,23 +86,21 @@ pub(super) struct Entry {
     pub(super) new_find: Option<usize>,
 }
 
-/// How the shrinking of a find has ended.
-pub(super) struct Search {
-    pub(super) reproduction: Reproduction,
-    /// What [`Ledger::begin_shrinking`] has reserved.
-    pub(super) budget: Duration,
-    pub(super) took: Duration,
-    pub(super) is_interrupted: bool,
-}
-
 impl Ledger {
     /// Goes on from a record, which may be new.
     pub(super) fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
         let checkpoint = hunt.checkpoint.take().unwrap_or_default();
         let finds = (0..hunt.finds.len()).rev();
+        let is_untried = |find: &Find| {
+            !hunt.end.is_final()
+                && find.outcome != Outcome::Pass
+                && find.fast_clock.as_ref().is_some_and(|fast| fast.tries == 0)
+        };
         Ledger {
             left_to_shrink: finds
-                .filter(|find| checkpoint.to_shrink.contains(&hunt.finds[*find].folder))
+                .filter(|find| {
+                    checkpoint.to_shrink.contains(&hunt.finds[*find].folder) || is_untried(&hunt.finds[*find])
+                })
                 .collect(),
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
@@ -104,6 +108,7 @@ impl Ledger {
             errors_in_a_row: 0,
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             shrinking: 0,
+            is_repeating: false,
             may_shrink: !time_for_shrinking.is_zero(),
             hunt,
             checkpoint,
@@ -123,12 +128,6 @@ impl Ledger {
         };
         self.under_way.insert(number, now);
         Some((number, self.hunt.seed.wrapping_add(number).wrapping_sub(1)))
-    }
-
-    /// A find whose shrinking a stop has cut short, with the directory of its run.
-    pub(super) fn next_left_to_shrink(&mut self) -> Option<(usize, String)> {
-        let find = self.left_to_shrink.pop()?;
-        Some((find, self.hunt.finds[find].folder.clone()))
     }
 
     /// The part of the time that is left for the load of a run on processes, if that is worth a run.
@@ -167,29 +166,31 @@ impl Ledger {
         self.hunt.error.get_or_insert(error);
     }
 
-    /// The first find with the outcome and the check of this verdict.
-    pub(super) fn find_like(&self, verdict: &Verdict) -> Option<&Find> {
-        let symptom = Symptom::of(verdict);
+    /// The index of the first find with the outcome and the check of this symptom.
+    pub(super) fn find_like(&self, symptom: &Symptom) -> Option<usize> {
         let mut finds = self.hunt.finds.iter();
-        finds.find(|find| find.outcome == verdict.outcome && Some(&find.check) == symptom.checks.first())
+        finds.position(|find| {
+            symptom.is_violation()
+                && find.standing() == symptom.outcome
+                && Some(&find.check) == symptom.checks.first()
+        })
     }
 
     fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
         match run.confirmation {
-            Confirmation::ByEarlierFind => self.find_like(run.verdict).cloned(),
-            Confirmation::NotNeeded | Confirmation::Missing => run.find(),
+            Confirmation::ByEarlierFind => {
+                Some(self.find(self.find_like(&Symptom::of(run.verdict))?).clone())
+            }
+            _ => run.find(),
         }
-    }
-
-    /// Whether a run has failed, or missed a deadline beside others.
-    pub(super) fn has_failure(&self) -> bool {
-        let counts = &self.hunt.counts;
-        counts.unconfirmed + counts.runs_with(|outcome| outcome >= Outcome::Liveness) > 0
     }
 
     /// Whether the record would refer to the directory of this run. If not, it never will.
     pub(super) fn would_keep(&self, run: &Ended<'_>) -> bool {
-        let is_new = |find: Find| !self.hunt.finds.iter().any(|known| known.is_same(&find));
+        let is_new = |find: Find| {
+            let known = self.hunt.finds.iter().find(|known| known.is_same(&find));
+            known.is_none_or(|known| known.needs_fast_clock() && find.fast_clock.is_none())
+        };
         let outcome = run.verdict.outcome;
         let is_example =
             !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
@@ -202,9 +203,14 @@ impl Ledger {
         self.under_way.remove(&run.number);
         self.hunt.counts.add(&run.counts(&self.hunt));
         self.crash_points.learn(exploration);
-        if is_decided(verdict.outcome) {
+        match run.confirmation {
+            Confirmation::Missing => self.checkpoint.to_repeat.push(run.number),
+            Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(verdict.outcome)),
+            Confirmation::NotNeeded | Confirmation::ByEarlierFind => {}
+        }
+        if run.has_verdict() {
             let overhead = run.times.starting + run.times.final_checks;
-            self.checkpoint.pace = exploration.failover_time.map(|time| (overhead, nanos(time)));
+            self.checkpoint.pace = exploration.failover_time.map(|time| (overhead, to_nanos(time)));
         }
         // A simulated run has no times.
         let has_measured = run.scenario.failover_time.is_none() && run.times.starting > 0;
@@ -243,6 +249,9 @@ impl Ledger {
         let finds = &mut self.hunt.finds;
         if let Some(known) = finds.iter_mut().find(|known| known.is_same(&find)) {
             known.runs += 1;
+            if let Some(fast) = known.fast_clock.as_mut().filter(|_| find.fast_clock.is_none()) {
+                fast.on_real_clock.get_or_insert(find.folder);
+            }
             return None;
         }
         if find.outcome != Outcome::Pass {
@@ -250,54 +259,6 @@ impl Ledger {
         }
         finds.push(find);
         Some(finds.len() - 1)
-    }
-
-    /// A name for a directory, which no other find has.
-    pub(super) fn name_of(&self, find: usize) -> String {
-        let Find { check, folder, .. } = &self.hunt.finds[find];
-        format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
-    }
-
-    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
-    /// If there is no time, the find gets the reason, or keeps the result of a search that was cut short.
-    pub(super) fn begin_shrinking(&mut self, find: usize, left: Duration, is_last: bool) -> Option<Duration> {
-        let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
-        let obstacles = [
-            (!self.may_shrink, NotShrunk::TurnedOff),
-            (self.hunt.error.is_some(), NotShrunk::Error),
-            (left < SHRINKING_MIN, NotShrunk::HuntOver),
-            (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
-        ];
-        let find = &mut self.hunt.finds[find];
-        if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
-            if matches!(find.reproduction, Reproduction::NotTried { .. }) {
-                find.reproduction = Reproduction::NotTried { why };
-            }
-            if why != NotShrunk::Error {
-                self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
-            }
-            return None;
-        }
-        find.reproduction = Reproduction::NotTried {
-            why: NotShrunk::Pending,
-        };
-        let budget = share.min(left);
-        self.time_for_shrinking -= budget;
-        self.shrinking += 1;
-        Some(budget)
-    }
-
-    /// Takes the result of a search. One that the user has interrupted is repeated if the hunt is resumed, with the same time.
-    pub(super) fn end_shrinking(&mut self, find: usize, search: Search) {
-        let find = &mut self.hunt.finds[find];
-        find.reproduction = search.reproduction;
-        self.time_for_shrinking += search.budget.saturating_sub(search.took);
-        self.shrinking -= 1;
-        self.hunt.counts.times.shrinking += nanos(search.took);
-        if !search.is_interrupted {
-            self.checkpoint.shrinking += nanos(search.took.min(search.budget));
-            self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
-        }
     }
 
     /// `12 runs, 9 of 11 situations, 1 find`.
@@ -321,9 +282,9 @@ impl Ledger {
         checkpoint.open_runs.extend(self.under_way.keys());
         checkpoint.open_runs.sort_unstable();
         let oldest = self.under_way.values().min();
-        checkpoint.lost += oldest.map_or(0, |start| nanos(elapsed.saturating_sub(*start)));
+        checkpoint.lost += oldest.map_or(0, |start| to_nanos(elapsed.saturating_sub(*start)));
         let mut hunt = Hunt {
-            duration: nanos(elapsed),
+            duration: to_nanos(elapsed),
             checkpoint: Some(checkpoint),
             ..self.hunt.clone()
         };
@@ -335,6 +296,14 @@ impl Ledger {
 }
 
 impl Ended<'_> {
+    fn has_judged_only_safety(&self) -> bool {
+        self.verdict.outcome == Outcome::Inconclusive && self.exploration.has_judged_safety
+    }
+
+    fn has_verdict(&self) -> bool {
+        is_decided(self.verdict.outcome) || self.has_judged_only_safety()
+    }
+
     /// The counters of this one run. What it has reached only counts if it says something about the store.
     fn counts(&self, hunt: &Hunt) -> HuntCounts {
         let exploration = self.exploration;
@@ -349,14 +318,21 @@ impl Ended<'_> {
         });
         HuntCounts {
             outcomes: [(self.verdict.outcome, 1)].into(),
-            proven_faults: Some(exploration.proven_faults * u64::from(is_decided(self.verdict.outcome))),
+            proven_faults: Some(exploration.proven_faults * u64::from(self.has_verdict())),
             unconfirmed: (self.confirmation == Confirmation::Missing).into(),
-            times: self.times,
+            safety_only: self.has_judged_only_safety().into(),
+            times: if self.confirmation == Confirmation::OfEarlierRun {
+                HuntTimes::default()
+            } else {
+                self.times
+            },
             episodes: exploration.episodes,
             acknowledged: exploration.acknowledged,
-            failover_times: exploration.failover_time.map(|time| (nanos(time), nanos(time))),
-            situations: reached.filter(|_| is_decided(self.verdict.outcome)).collect(),
-            cells: if is_decided(self.verdict.outcome) {
+            failover_times: exploration
+                .failover_time
+                .map(|time| (to_nanos(time), to_nanos(time))),
+            situations: reached.filter(|_| self.has_verdict()).collect(),
+            cells: if self.has_verdict() {
                 exploration.cells.clone()
             } else {
                 Cells::default()
@@ -373,7 +349,7 @@ impl Ended<'_> {
             seed: self.seed,
             nodes: self.scenario.cluster.nodes.value,
             with: self.scenario.cluster.shown_settings(),
-            failover_time: self.exploration.failover_time.map(nanos),
+            failover_time: self.exploration.failover_time.map(to_nanos),
             episodes: self.exploration.episodes,
             acknowledged: self.exploration.acknowledged,
             outcome: self.verdict.outcome,
@@ -412,7 +388,7 @@ impl Ended<'_> {
             pattern,
             reason: headline(verdict),
             runs: 1,
-            after: nanos(self.after),
+            after: to_nanos(self.after),
             folder: self.folder.to_owned(),
             reproduction: Reproduction::NotTried {
                 why: if symptom.is_violation() {
@@ -422,13 +398,14 @@ impl Ended<'_> {
                 },
             },
             avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
+            fast_clock: self.scenario.fast_clock().map(|rate| FastClockFind {
+                rate,
+                has_crash: self.exploration.has_crash,
+                ..FastClockFind::default()
+            }),
             shards: Vec::new(),
         })
     }
-}
-
-pub(super) fn nanos(time: Duration) -> Nanos {
-    time.as_nanos() as Nanos
 }
 
 pub(super) fn headline(verdict: &Verdict) -> String {

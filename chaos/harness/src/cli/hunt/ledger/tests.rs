@@ -31,17 +31,40 @@ fn add(
     suspect: usize,
     reaches: bool,
 ) -> Entry {
+    add_run(ledger, (outcome, status), suspect, reaches, Made::Plainly)
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Made {
+    Plainly,
+    OnFastClock,
+    /// As the repetition of the run with this number.
+    Alone(u64),
+}
+
+fn add_run(
+    ledger: &mut Ledger,
+    (outcome, status): (Outcome, CheckStatus),
+    suspect: usize,
+    reaches: bool,
+    made: Made,
+) -> Entry {
     let episode = |name: &str| format!("- {{ name: {name}, steps: [kill: {{ target: n1, for: 1s }}] }}\n");
     let text = format!(
         "name: a\nduration: 9s\nepisodes:\n{}{}",
         episode("one"),
         episode("two")
     );
-    let (number, seed) = ledger.next_run(Duration::ZERO).unwrap();
+    let (number, seed) = match made {
+        Made::Alone(number) => (number, 0),
+        _ => ledger.next_run(Duration::ZERO).unwrap(),
+    };
+    let mut scenario = Scenario::parse("a.yaml", &text).unwrap();
+    scenario.clock_rate = (made == Made::OnFastClock).then(|| 6.into());
     ledger.add(&Ended {
         number,
         seed,
-        scenario: &Scenario::parse("a.yaml", &text).unwrap(),
+        scenario: &scenario,
         verdict: &Verdict {
             outcome,
             reason: format!("{}\ndetail", outcome.name()),
@@ -53,15 +76,18 @@ fn add(
             failover_time: Some(SECOND),
             load: 20 * SECOND,
             proven_faults: 7,
+            has_judged_safety: status == CheckStatus::Pass,
             ..Exploration::default()
         },
         folder: &format!("runs/{number}"),
         times: HuntTimes {
-            starting: nanos(5 * SECOND),
+            starting: to_nanos(5 * SECOND),
             ..HuntTimes::default()
         },
         confirmation: if (outcome, status) == UNCONFIRMED {
             Confirmation::Missing
+        } else if matches!(made, Made::Alone(_)) {
+            Confirmation::OfEarlierRun
         } else {
             Confirmation::NotNeeded
         },
@@ -81,6 +107,8 @@ fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
 
 const PASS: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::Pass);
 const UNCONFIRMED: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Liveness);
+const LIVENESS: (Outcome, CheckStatus) = (Outcome::Liveness, CheckStatus::Liveness);
+const SAFETY_ONLY: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Pass);
 const ALLOWED: (Outcome, CheckStatus) = (Outcome::Pass, CheckStatus::NotPromised);
 const VIOLATION: (Outcome, CheckStatus) = (Outcome::Violation, CheckStatus::Violation);
 const INCONCLUSIVE: (Outcome, CheckStatus) = (Outcome::Inconclusive, CheckStatus::Inconclusive);
@@ -92,6 +120,8 @@ fn only_a_hunt_that_reached_all_it_can_is_a_pass() {
     for (runs, end, expected) in [
         (&[(PASS, true)][..], Time, Outcome::Pass),
         (&[(ALLOWED, true), (INCONCLUSIVE, false)], Time, Outcome::Pass),
+        (&[(PASS, false), (SAFETY_ONLY, true)], Time, Outcome::Pass),
+        (&[(SAFETY_ONLY, true)], Time, Outcome::Inconclusive),
         (&[], Time, Outcome::Inconclusive),
         (&[(PASS, false)], Time, Outcome::Inconclusive),
         (
@@ -203,7 +233,7 @@ fn runs_under_way_are_repeated_first_with_their_time_and_counted_once() {
     let checkpoint = hunt.checkpoint.unwrap();
     assert_eq!(
         (checkpoint.open_runs, checkpoint.lost),
-        (vec![], nanos(8 * SECOND))
+        (vec![], to_nanos(8 * SECOND))
     );
 }
 
@@ -312,4 +342,53 @@ fn the_faults_of_a_hunt_that_an_earlier_release_began_are_unknown() {
     ledger.hunt.counts.outcomes.insert(Outcome::Pass, 1);
     add(&mut ledger, PASS, 0, true);
     assert_eq!(ledger.hunt.counts.proven_faults, None);
+}
+
+#[test]
+fn a_missed_deadline_outlasts_a_stop_during_its_repetition_and_is_decided_by_that() {
+    for (alone, outcome, unconfirmed) in [(LIVENESS, Outcome::Liveness, 0), (PASS, Outcome::Inconclusive, 1)]
+    {
+        let mut before = ledger();
+        add(&mut before, UNCONFIRMED, 0, true);
+        assert_eq!([(); 2].map(|()| before.begin_repetition(SECOND)), [Some(1), None]);
+        let mut after = resumed(&before, SECOND);
+        assert!(after.record(SECOND).paths().any(|path| path == "runs/1"));
+        assert_eq!(
+            after.begin_repetition(Duration::ZERO),
+            Some(1),
+            "the first failure gets overtime"
+        );
+        add_run(&mut after, alone, 0, true, Made::Alone(1));
+        after.end_repetition(SECOND);
+        let hunt = after.record(SECOND);
+        assert_eq!((hunt.outcome, hunt.counts.unconfirmed), (outcome, unconfirmed));
+        add(&mut after, UNCONFIRMED, 0, true);
+        assert_eq!(
+            after.begin_repetition(Duration::ZERO),
+            None,
+            "the second gets none"
+        );
+    }
+}
+
+#[test]
+fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
+    for (run, on_fast_clock) in [(LIVENESS, Outcome::Inconclusive), (VIOLATION, Outcome::Violation)] {
+        let mut ledger = ledger();
+        let expect = |ledger: &Ledger, outcome, words| {
+            let hunt = ledger.record(SECOND);
+            let summary = reports::hunt_summary(&hunt, "".as_ref(), loadgen::screen::ColorMode::Never);
+            assert!(hunt.outcome == outcome && summary.contains(words), "{summary}");
+            assert!(reports::render_hunt(&hunt).contains(words));
+        };
+        add_run(&mut ledger, run, 0, true, Made::OnFastClock);
+        expect(&ledger, on_fast_clock, "no run has decided it on the real clock");
+        ledger.note_real_clock(0, 3, None);
+        expect(&ledger, on_fast_clock, "did not show in 3 runs on the real clock");
+        assert_eq!(
+            [(); 2].map(|()| add(&mut ledger, run, 0, true).is_kept),
+            [true, false]
+        );
+        expect(&ledger, run.0, "shows on the real clock too");
+    }
 }

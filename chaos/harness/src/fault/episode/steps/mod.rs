@@ -16,7 +16,7 @@ use super::roles::{Choice, Missing, Roles};
 use super::{Episode, NodeSelector, Relation, Step, Trigger};
 use crate::fault::injector::HEAL_TIMEOUT;
 use crate::fault::target::TargetPicker;
-use crate::syntax::Occurrence;
+use crate::syntax::{Occurrence, to_nanos};
 use crate::testbed::{Awaited, ClusterEvent, Testbed};
 use breakpoints::Breakpoint;
 
@@ -114,10 +114,6 @@ impl Intent {
             Intent::Request(_) => 4,
         }
     }
-}
-
-pub(super) fn nanos(duration: Duration) -> Nanos {
-    duration.as_nanos() as Nanos
 }
 
 impl Steps {
@@ -278,7 +274,7 @@ impl Steps {
                     };
                 }
                 State::Injecting if step.is_open_ended() => State::InForce(None),
-                State::Injecting => State::InForce(Some(now + nanos(step.length_at(self.failover_time)))),
+                State::Injecting => State::InForce(Some(now + to_nanos(step.length_at(self.failover_time)))),
                 State::InForce(end) => {
                     let (end, began) = (end?, self.progress[index].began?);
                     let until = step.until.as_ref();
@@ -301,7 +297,7 @@ impl Steps {
                 State::Ending(_) => return Some(heal()),
                 State::Healing(first, last) => {
                     let is_healing = (faults.is_healing)(self.progress[index].number);
-                    if is_healing && now < first + nanos(HEAL_TIMEOUT) {
+                    if is_healing && now < first + to_nanos(HEAL_TIMEOUT) {
                         wakeup.by(last + POLL_INTERVAL);
                         return (now >= last + POLL_INTERVAL).then(heal);
                     }
@@ -336,12 +332,12 @@ impl Steps {
             Some((Relation::After, other)) => self.progress[other].ended,
         };
         let Some(from) = from else { return Ok(None) };
-        let offset = step.offset.map(|offset| nanos(offset.at(self.failover_time)));
+        let offset = step.offset.map(|offset| to_nanos(offset.at(self.failover_time)));
         let Some(on) = &step.on else {
             let at_random = self.enclosing(step).map_or(0, |other| {
                 let length = self.episode.steps[other].length;
                 let length = length.map_or(self.failover_time, |length| length.at(self.failover_time));
-                nanos(length.mul_f64(self.progress[index].share))
+                to_nanos(length.mul_f64(self.progress[index].share))
             });
             return Ok(Some(from + offset.unwrap_or(at_random)));
         };
@@ -377,7 +373,7 @@ impl Steps {
 
     /// Until when a step waits that has begun to wait at `from`.
     fn deadline(&self, step: &Step, from: Nanos) -> Nanos {
-        let own = from + nanos(step.wait_timeout(self.failover_time));
+        let own = from + to_nanos(step.wait_timeout(self.failover_time));
         let enclosing = self
             .enclosing(step)
             .filter(|other| self.episode.steps[*other].length.is_some());
@@ -406,6 +402,7 @@ impl Steps {
             // It has a breakpoint instead.
             Trigger::File(_) => return None,
             Trigger::Holds(condition) => {
+                wakeup.awaits_condition = true;
                 wakeup.by(now + POLL_INTERVAL);
                 return testbed.monitor().holds(*condition).then_some((now, None));
             }
@@ -416,6 +413,7 @@ impl Steps {
             source: None,
         };
         let Ok(nodes) = self.roles.find(who.as_slice(), testbed, &mut choice) else {
+            wakeup.awaits_condition = true;
             wakeup.by(now + POLL_INTERVAL);
             return None;
         };

@@ -1,17 +1,17 @@
 //! Runs the faults of a plan on schedule, and the steps of episodes as they become due.
 
+mod requests;
+
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::time::Duration;
 
-use record::requests::Act;
 use reports::record::Nanos;
 
 use super::episode::{EpisodePlan, Faults, Order, Series, Wakeup};
 use super::injector::{Injector, condition_never_held};
 use super::pacer::Step;
 use super::schedule::{FaultAction, Next, Schedule};
-use super::{Fault, Obligations, Pacer, PlannedFault};
+use super::{Obligations, Pacer, PlannedFault};
 use crate::probes::Rounds;
 use crate::testbed::{Result, Testbed, neutral_evidence};
 
@@ -141,7 +141,7 @@ impl FaultRunner {
                         (_, None) => return self.await_last_recovery(testbed).await,
                     }
                     assert!(wakeup.at < Nanos::MAX, "every wait of an episode has a deadline");
-                    if !testbed.wait_for(&wakeup.awaited, wakeup.at).await {
+                    if !self.sleep(testbed, &wakeup, plan).await {
                         break;
                     }
                     self.injector.collect_proofs(testbed);
@@ -189,6 +189,15 @@ impl FaultRunner {
         }
     }
 
+    /// Waits for a wakeup. Unless a fault may wait for what the nodes report, they are polled by the pace of the store meanwhile. Returns
+    /// false if the run is to end.
+    async fn sleep(&self, testbed: &mut impl Testbed, wakeup: &Wakeup, plan: &[PlannedFault]) -> bool {
+        let is_calm = plan.is_empty() && wakeup.awaited.is_empty() && !wakeup.awaits_condition;
+        let series = self.episodes.as_ref().filter(|_| is_calm);
+        let _slow = series.map(|series| testbed.monitor().poll_slowly(series.plan.failover_time));
+        testbed.wait_for(&wakeup.awaited, wakeup.at).await
+    }
+
     /// In a run that waits for its store, waits until that is ready for this action. Returns false if the run is to end.
     async fn await_store(
         &self,
@@ -196,12 +205,16 @@ impl FaultRunner {
         action: FaultAction,
         fault: &PlannedFault,
     ) -> bool {
-        let (Some(pacer), Some(obligations)) = (&self.pacer, &self.obligations) else {
-            return true;
-        };
+        let Some(pacer) = &self.pacer else { return true };
         if self.injector.last_change() == 0 {
+            if !pacer.before_all(testbed).await {
+                return false;
+            }
             testbed.monitor().events().answers(|answers| answers.learn());
         }
+        let Some(obligations) = &self.obligations else {
+            return true;
+        };
         let injected_faults = || {
             let all = self.injector.injected_faults(&self.faults);
             all.map(|(_, injected)| injected)
@@ -278,69 +291,6 @@ impl FaultRunner {
             is_healing: &|number| self.injector.is_in_force(number) && !self.unhealed.contains(&number),
         };
         episodes.next(testbed, &faults, end, wakeup)
-    }
-
-    /// Once the cluster serves after an episode, repeats the last transfer or snapshot that has failed.
-    async fn repeat_request_after_episode(&mut self, testbed: &mut impl Testbed) {
-        let since = self.episodes.as_ref().and_then(Series::waits_since);
-        if self.requests_settled == self.faults.len() || !since.is_some_and(|since| testbed.all_serve(since))
-        {
-            return;
-        }
-        let first = std::mem::replace(&mut self.requests_settled, self.faults.len());
-        if self.repeat_request(testbed, first..self.faults.len()).await
-            && let Some(episodes) = &mut self.episodes
-        {
-            episodes.wait_again(testbed.now());
-        }
-    }
-
-    /// Repeats a transfer of the plan if it has failed without a reason. That delays the rest of the plan.
-    async fn repeat_listed_transfer(&self, testbed: &mut impl Testbed, number: usize) {
-        if matches!(self.faults[number].kind, Fault::Transfer(_)) && self.is_calm(testbed.now()) {
-            self.repeat_request(testbed, number..number + 1).await;
-        }
-    }
-
-    fn is_calm(&self, now: Nanos) -> bool {
-        let injected_faults = self
-            .injector
-            .injected_faults(&self.faults)
-            .map(|(_, injected)| injected);
-        self.obligations
-            .as_ref()
-            .is_some_and(|obligations| obligations.is_calm(injected_faults, now))
-    }
-
-    /// Repeats the last transfer and the last snapshot that have failed among the faults with these numbers. Returns whether there was one.
-    async fn repeat_request(&self, testbed: &mut impl Testbed, numbers: Range<usize>) -> bool {
-        let Some(obligations) = &self.obligations else {
-            return false;
-        };
-        let failed = self
-            .injector
-            .injected_faults(&self.faults)
-            .filter_map(|(number, injected)| {
-                let mut evidence = injected.window.evidence.iter();
-                let has_failed =
-                    numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
-                let act = obligations.owed(injected.fault).filter(|_| has_failed)?;
-                (!injected.window.targets.is_empty()).then_some((act, &injected.window.targets))
-            });
-        let failed: Vec<_> = failed.collect();
-        let last = [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(other, _)| *other == act));
-        for &(act, targets) in last.into_iter().flatten() {
-            for node in 0..testbed.running().len() {
-                if targets.contains(&testbed.name(node))
-                    && let Err(error) = obligations.repeat(testbed, act, node).await
-                {
-                    testbed
-                        .errors()
-                        .add_tool_error(&error, "a request could not be repeated");
-                }
-            }
-        }
-        !failed.is_empty()
     }
 
     async fn obey<T: Testbed>(

@@ -1,0 +1,323 @@
+//! What follows a failed run: its repetition alone, its shrinking, and its try on the real clock.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use record::{NotShrunk, Outcome, Reproduction, Shrunk};
+
+use super::Hunter;
+use super::directory::{RUNS, SHRUNK};
+use super::job::{Planned, draw};
+use super::ledger::Search;
+use crate::cli::recorded_run::{RecordedRun, Secrets};
+use crate::cli::scheduler::Slot;
+use crate::cli::shrink::{Effort, Shrinking, remove, shrink_run, try_real_clock};
+use crate::runner::{self, Engine, SCENARIO_FILE};
+use crate::scenario::{Scenario, Span};
+use crate::shrink::episodes;
+use crate::symptom::Symptom;
+use crate::syntax::Within;
+
+/// Runs for each scenario while a find is shrunk.
+const TRIES_ON_PROCESSES: u32 = 2;
+const TRIES_IN_SIMULATOR: u32 = 6;
+const TRIES_ON_REAL_CLOCK: u32 = 3;
+/// The tries of a find on the real clock get an eighth of the hunt, or at least this time.
+const REAL_CLOCK_TIME_MIN: Duration = Duration::from_secs(300);
+const REAL_CLOCK_DIVISOR: u32 = 8;
+
+/// A deadline below the wait that has run out in a run, and well above each recovery that the store has made there.
+fn shorter_deadline(run: &RecordedRun) -> Option<Span> {
+    let waits = run.folder.read_episodes().ok()?.waits;
+    let longest = |has_ended| {
+        let lengths = waits
+            .iter()
+            .filter(|wait| wait.has_ended == has_ended)
+            .map(|wait| wait.until.saturating_sub(wait.from));
+        Duration::from_secs(Duration::from_nanos(lengths.max().unwrap_or(0)).as_secs())
+    };
+    let deadline = run.scenario.scenario.usual_deadline().max(4 * longest(true));
+    (deadline < longest(false)).then_some(Span(deadline))
+}
+
+impl Hunter<'_> {
+    /// Does all that waits to be done about failed runs, unless another job is in the way. That one will do it then.
+    pub(super) async fn follow_up(&self, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+        while !*self.interrupt.borrow() {
+            let to_shrink = self.ledger().next_left_to_shrink();
+            if let Some((find, run)) = to_shrink {
+                slot.begin_run();
+                self.shrink(find, &self.folder.path().join(run), slot).await?;
+                continue;
+            }
+            let Some(number) = self.ledger().begin_repetition(self.time_left()) else {
+                break;
+            };
+            let started = Instant::now();
+            let repeated = self.repeat_alone(number, slot).await;
+            self.ledger().end_repetition(started.elapsed());
+            slot.share();
+            repeated?;
+        }
+        Ok(())
+    }
+
+    /// Runs the episodes again that have missed a deadline beside other clusters, once those have ended.
+    async fn repeat_alone(&self, number: u64, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+        let Some((first, symptom)) = self.failed_run(&self.folder.path().join(format!("{RUNS}/{number}")))
+        else {
+            self.ledger().close_repetition(number, None);
+            return Ok(());
+        };
+        if self.ledger().confirm_by_earlier_find(number, &symptom) {
+            return Ok(());
+        }
+        self.progress.tell(&format!(
+            "run {number} is repeated alone, once the other runs have ended"
+        ));
+        slot.be_alone().await;
+        if *self.stop.borrow() {
+            return Ok(());
+        }
+        let (mut scenario, ran) = (first.scenario.scenario, first.folder.read_episodes()?.runs);
+        scenario
+            .episodes
+            .truncate(ran.last().map_or(1, |last| last.index + 1));
+        let load = first
+            .folder
+            .read_manifest()?
+            .map_or(0, |manifest| manifest.duration);
+        let again = Planned {
+            number,
+            seed: first.seed,
+            scenario,
+            repeats: Some(Duration::from_nanos(load)),
+        };
+        self.run_one(&again, slot).await
+    }
+
+    /// Reads a run with its failure, or says why that is not possible.
+    fn failed_run(&self, run: &Path) -> Option<(RecordedRun, Symptom)> {
+        let failed = self
+            .recorded(run)
+            .and_then(|recorded| match recorded.symptom.clone() {
+                Some(symptom) => Ok((recorded, symptom)),
+                None => Err(format!("{} has no verdict", run.display())),
+            });
+        let tell = |error: &String| {
+            self.progress.tell(&format!(
+                "  not shrunk or repeated: {}",
+                error.trim_start_matches("error: ")
+            ))
+        };
+        failed.inspect_err(tell).ok()
+    }
+
+    /// Tries a find from a fast clock on the real one. A deadline has to be missed there without other clusters.
+    async fn check_real_clock(
+        &self,
+        find: usize,
+        run: &Path,
+        shrunk: Option<&Scenario>,
+        slot: &mut Slot<'_>,
+    ) -> Result<(), Box<dyn Error>> {
+        if !self.ledger().find(find).needs_fast_clock() {
+            return Ok(());
+        }
+        let folder = self
+            .folder
+            .path()
+            .join(format!("{SHRUNK}/{}-real-clock", self.ledger().name_of(find)));
+        let is_missed_deadline = self.ledger().find(find).standing() < Outcome::Liveness;
+        let has_company = slot.begin_run().has_company;
+        let (mut tries, mut failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
+        if failed.is_some() && is_missed_deadline && has_company.load(Ordering::Relaxed) {
+            remove(&folder)?;
+            slot.be_alone().await;
+            slot.begin_run();
+            (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
+            slot.share();
+        }
+        let mut ledger = self.ledger();
+        ledger.note_real_clock(find, tries, failed.and_then(|run| self.within_hunt(&run)));
+        self.stop_at_violation(&mut ledger);
+        Ok(())
+    }
+
+    /// See [`try_real_clock`].
+    async fn run_on_real_clock(
+        &self,
+        run: &Path,
+        shrunk: Option<&Scenario>,
+        folder: &Path,
+    ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
+        let Some((recorded, symptom)) = self.failed_run(run) else {
+            return Ok((0, None));
+        };
+        let effort = Effort {
+            tries: TRIES_ON_REAL_CLOCK,
+            budget: (self.arguments.time.0 / REAL_CLOCK_DIVISOR)
+                .max(REAL_CLOCK_TIME_MIN)
+                .min(self.time_until_overdue()),
+            is_part_of_hunt: true,
+        };
+        try_real_clock(
+            recorded,
+            &symptom,
+            shrunk.cloned(),
+            folder,
+            effort,
+            self.interrupt.clone(),
+        )
+        .await
+    }
+
+    /// A path as the record has it.
+    fn within_hunt(&self, path: &Path) -> Option<String> {
+        Some(path.strip_prefix(self.folder.path()).ok()?.display().to_string())
+    }
+
+    /// Shrinks a new find within its share of the time, and tries it on the real clock.
+    async fn shrink(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+        let (left, is_last) = (self.time_left(), self.stops_at_first_find());
+        let is_due = self.ledger().is_to_shrink(find);
+        let budget = is_due
+            .then(|| self.ledger().begin_shrinking(find, left, is_last))
+            .flatten();
+        let shrunk = match budget {
+            Some(budget) => self.search(find, run, budget).await?,
+            None => None,
+        };
+        let started = Instant::now();
+        self.check_real_clock(find, run, shrunk.as_ref(), slot).await?;
+        self.ledger().end_follow_up(started.elapsed());
+        self.save()
+    }
+
+    /// Returns the smallest scenario that reproduces a find, and gives the ledger the result of the search.
+    async fn search(
+        &self,
+        find: usize,
+        run: &Path,
+        budget: Duration,
+    ) -> Result<Option<Scenario>, Box<dyn Error>> {
+        let started = Instant::now();
+        let result = self.reproduce(find, run, budget).await;
+        let failed = Reproduction::NotTried {
+            why: NotShrunk::Error,
+        };
+        let reproduction = result
+            .as_ref()
+            .map_or(failed, |(reproduction, _)| reproduction.clone());
+        match &reproduction {
+            Reproduction::NotTried { .. } => {}
+            Reproduction::NotReproduced { runs } => {
+                self.progress
+                    .tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
+            }
+            Reproduction::Shrunk(shrunk) => self.progress.tell(&format!("  shrunk to {}", shrunk.size)),
+        }
+        let search = Search {
+            reproduction,
+            budget,
+            took: started.elapsed(),
+            is_interrupted: *self.interrupt.borrow(),
+        };
+        self.ledger().end_shrinking(find, search);
+        result.map(|(_, shrunk)| shrunk)
+    }
+
+    /// Reads the run of a find. The directory of a resumed hunt may come from anybody, so the run may name no program, file or host that
+    /// the options do not. Returns an error message.
+    fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
+        let secrets = Secrets {
+            settings: &self.arguments.store.with,
+            node_arguments: &self.arguments.node_arguments,
+        };
+        let recorded = RecordedRun::read(run, self.arguments.on.as_deref(), secrets)?;
+        let (theirs, arguments) = (&recorded.scenario.scenario, &recorded.arguments);
+        let ours = draw(&self.selected, self.place.as_ref(), recorded.seed);
+        let chosen = runner::hazards(&ours, &self.arguments.node_arguments, None);
+        let named = runner::hazards(theirs, &arguments.node_arguments, arguments.toxiproxy.as_deref());
+        let file = |scenario: &Scenario| scenario.cluster.target.user_file().map(|file| &file.text);
+        if recorded.names_place
+            || file(theirs) != file(&ours)
+            || named.iter().any(|one| !chosen.contains(one))
+        {
+            return Err(format!(
+                "{} was made with another store, place or settings than this hunt has",
+                run.display()
+            ));
+        }
+        Ok(recorded)
+    }
+
+    async fn reproduce(
+        &self,
+        find: usize,
+        run: &Path,
+        budget: Duration,
+    ) -> Result<(Reproduction, Option<Scenario>), Box<dyn Error>> {
+        let Some((mut recorded, symptom)) = self.failed_run(run) else {
+            return Ok((
+                Reproduction::NotTried {
+                    why: NotShrunk::Error,
+                },
+                None,
+            ));
+        };
+        // The find has missed the long deadline. A try that waited for it again would leave time for few others.
+        let is_slow =
+            symptom.outcome == Outcome::Liveness && self.ledger().find(find).avoidable_wait.is_some();
+        let deadline = is_slow.then(|| shorter_deadline(&recorded)).flatten();
+        let scenario = &mut recorded.scenario.scenario;
+        if let Some(within) = deadline.map(Within::By) {
+            (scenario.checks.recovers_within, scenario.checks.converges) = (within, within);
+        }
+        let effort = Effort {
+            tries: match self.arguments.engine {
+                Engine::Process => TRIES_ON_PROCESSES,
+                Engine::Sim => TRIES_IN_SIMULATOR,
+            },
+            budget,
+            is_part_of_hunt: true,
+        };
+        let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
+        let folder = self.folder.path().join(&name);
+        if folder.exists() {
+            // It is from a search that was cut short, and the record on the disk may refer to it.
+            self.save()?;
+            remove(&folder)?;
+        }
+        let smallest = match shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await? {
+            Shrinking::Found(smallest) => smallest,
+            Shrinking::NotReproduced { runs, had_errors } => {
+                return Ok((self.not_reproduced(runs, had_errors), None));
+            }
+        };
+        let deadline = deadline.map(|deadline| format!(", with the deadline shortened to {deadline}"));
+        let shrunk = Shrunk {
+            scenario: format!("{name}/{SCENARIO_FILE}"),
+            size: episodes::size(&smallest.scenario) + &deadline.unwrap_or_default(),
+            steps: episodes::outline(&smallest.scenario),
+            shown: smallest.rates.1.shown,
+            runs: smallest.rates.1.runs,
+            is_minimal: smallest.stopped_because.is_none(),
+            example: smallest.example.and_then(|run| self.within_hunt(&run)),
+            command: smallest.command,
+        };
+        Ok((Reproduction::Shrunk(shrunk), Some(smallest.scenario)))
+    }
+
+    fn not_reproduced(&self, runs: u32, had_errors: bool) -> Reproduction {
+        let why = match runs {
+            1.. => return Reproduction::NotReproduced { runs },
+            0 if *self.interrupt.borrow() => NotShrunk::Interrupted,
+            0 if had_errors => NotShrunk::Error,
+            0 => NotShrunk::RunTooLong,
+        };
+        Reproduction::NotTried { why }
+    }
+}

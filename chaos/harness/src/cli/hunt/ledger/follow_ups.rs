@@ -1,0 +1,162 @@
+//! Which failed runs a hunt has yet to repeat or to shrink, and with how much time.
+//!
+//! A repetition is alone, so all other jobs would idle while it waited for a shrinking. So neither begins while the other goes on.
+
+use std::time::Duration;
+
+use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
+
+use super::Ledger;
+use crate::cli::scheduler::Doubt;
+use crate::symptom::Symptom;
+use crate::syntax::to_nanos;
+
+/// The smallest budget for shrinking. With less, not even a simulated search makes progress.
+const SHRINKING_MIN: Duration = Duration::from_secs(1);
+/// No further repetition begins once they have taken a quarter of the hunt.
+const REPEATING_DIVISOR: u64 = 4;
+
+/// How the shrinking of a find has ended.
+pub(in crate::cli::hunt) struct Search {
+    pub(in crate::cli::hunt) reproduction: Reproduction,
+    /// What [`Ledger::begin_shrinking`] has reserved.
+    pub(in crate::cli::hunt) budget: Duration,
+    pub(in crate::cli::hunt) took: Duration,
+    pub(in crate::cli::hunt) is_interrupted: bool,
+}
+
+impl Ledger {
+    pub(in crate::cli::hunt) fn find(&self, index: usize) -> &Find {
+        &self.hunt.finds[index]
+    }
+
+    /// Whether a find accuses the store.
+    pub(in crate::cli::hunt) fn has_violation(&self) -> bool {
+        self.hunt
+            .finds
+            .iter()
+            .any(|find| find.standing() >= Outcome::Liveness)
+    }
+
+    /// Whether the shrinking of a find has not come to its end.
+    pub(in crate::cli::hunt) fn is_to_shrink(&self, find: usize) -> bool {
+        self.checkpoint.to_shrink.contains(&self.find(find).folder)
+    }
+
+    /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`.
+    pub(in crate::cli::hunt) fn begin_repetition(&mut self, left: Duration) -> Option<u64> {
+        let (counts, number) = (&self.hunt.counts, *self.checkpoint.to_repeat.first()?);
+        let is_first = counts.unconfirmed == self.checkpoint.to_repeat.len() as u64 && !self.has_violation();
+        let has_time =
+            is_first || (!left.is_zero() && counts.times.repeating < self.hunt.planned / REPEATING_DIVISOR);
+        let begins =
+            has_time && !self.is_repeating && self.shrinking == 0 && self.hunt.end == HuntEnd::Unfinished;
+        self.is_repeating |= begins;
+        begins.then_some(number)
+    }
+
+    /// Counts the run of this number towards a find of its check, if the hunt has made one since. Returns whether it has.
+    pub(in crate::cli::hunt) fn confirm_by_earlier_find(&mut self, number: u64, symptom: &Symptom) -> bool {
+        let Some(find) = self.find_like(symptom) else {
+            return false;
+        };
+        self.hunt.finds[find].runs += 1;
+        self.close_repetition(number, Some(symptom.outcome));
+        true
+    }
+
+    /// Takes what the run of this number has given `alone`, if it could run. Until then, a resumed hunt would repeat it.
+    pub(in crate::cli::hunt) fn close_repetition(&mut self, number: u64, alone: Option<Outcome>) {
+        self.checkpoint.to_repeat.retain(|other| *other != number);
+        if !Doubt::MissedDeadline.remains(alone) {
+            self.hunt.counts.unconfirmed = self.hunt.counts.unconfirmed.saturating_sub(1);
+        }
+    }
+
+    pub(in crate::cli::hunt) fn end_repetition(&mut self, took: Duration) {
+        self.is_repeating = false;
+        self.hunt.counts.times.repeating += to_nanos(took);
+    }
+
+    /// Takes a find to shrink, with the directory of its run, until [`Ledger::end_follow_up`].
+    pub(in crate::cli::hunt) fn next_left_to_shrink(&mut self) -> Option<(usize, String)> {
+        // Tries on the real clock are long, and must not take all jobs.
+        let has_turn = |find: usize| self.shrinking == 0 || !self.hunt.finds[find].needs_fast_clock();
+        let find = self
+            .left_to_shrink
+            .pop_if(|find| !self.is_repeating && has_turn(*find))?;
+        self.shrinking += 1;
+        Some((find, self.hunt.finds[find].folder.clone()))
+    }
+
+    /// Offers a new find to the jobs, once its run is on the disk.
+    pub(in crate::cli::hunt) fn offer_to_shrink(&mut self, find: usize) {
+        self.left_to_shrink
+            .extend((self.hunt.finds[find].outcome != Outcome::Pass).then_some(find));
+    }
+
+    /// A name for a directory, which no other find has.
+    pub(in crate::cli::hunt) fn name_of(&self, find: usize) -> String {
+        let Find { check, folder, .. } = &self.hunt.finds[find];
+        format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
+    }
+
+    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
+    /// If there is no time, the find gets the reason, or keeps the result of a search that was cut short.
+    pub(in crate::cli::hunt) fn begin_shrinking(
+        &mut self,
+        find: usize,
+        left: Duration,
+        is_last: bool,
+    ) -> Option<Duration> {
+        let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
+        let obstacles = [
+            (!self.may_shrink, NotShrunk::TurnedOff),
+            (self.hunt.error.is_some(), NotShrunk::Error),
+            (left < SHRINKING_MIN, NotShrunk::HuntOver),
+            (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
+        ];
+        let find = &mut self.hunt.finds[find];
+        if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+            if matches!(find.reproduction, Reproduction::NotTried { .. }) {
+                find.reproduction = Reproduction::NotTried { why };
+            }
+            if why != NotShrunk::Error {
+                self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+            }
+            return None;
+        }
+        find.reproduction = Reproduction::NotTried {
+            why: NotShrunk::Pending,
+        };
+        let budget = share.min(left);
+        self.time_for_shrinking -= budget;
+        Some(budget)
+    }
+
+    /// Takes the result of a search. One that the user has interrupted is repeated if the hunt is resumed, with the same time.
+    pub(in crate::cli::hunt) fn end_shrinking(&mut self, find: usize, search: Search) {
+        let find = &mut self.hunt.finds[find];
+        find.reproduction = search.reproduction;
+        self.time_for_shrinking += search.budget.saturating_sub(search.took);
+        self.hunt.counts.times.shrinking += to_nanos(search.took);
+        if !search.is_interrupted {
+            self.checkpoint.shrinking += to_nanos(search.took.min(search.budget));
+            self.checkpoint.to_shrink.retain(|folder| *folder != find.folder);
+        }
+    }
+
+    /// Takes the number of `tries` of a find on the real clock, and the directory of the one that has `failed`.
+    pub(in crate::cli::hunt) fn note_real_clock(&mut self, find: usize, tries: u32, failed: Option<String>) {
+        if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
+            fast.tries += tries;
+            fast.on_real_clock = failed.or(fast.on_real_clock.take());
+        }
+    }
+
+    /// A job is done with its find, after this time for tries on the real clock.
+    pub(in crate::cli::hunt) fn end_follow_up(&mut self, on_real_clock: Duration) {
+        self.shrinking -= 1;
+        self.hunt.counts.times.shrinking += to_nanos(on_real_clock);
+    }
+}

@@ -1,0 +1,38 @@
+//! The one rule for runs that other clusters on this machine may have spoilt.
+
+use record::{CheckStatus, Outcome};
+
+use crate::runner::Finished;
+
+/// Why a run beside other clusters does not stand by itself. A command that needs its verdict repeats it alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum Doubt {
+    /// It accuses the store only if a run alone fails too. Otherwise it is inconclusive, since a rare outage need not come again.
+    MissedDeadline,
+    /// It says nothing about the store, so a run alone takes its place.
+    NoVerdict,
+}
+
+impl Doubt {
+    /// A proof in the history is not due to other clusters, and neither is a crash.
+    pub(in crate::cli) fn of(run: &Finished) -> Option<Doubt> {
+        let verdict = run.verdict();
+        let mut checks = verdict.checks.iter();
+        let has_doubted_proof =
+            checks.any(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some());
+        match verdict.outcome {
+            _ if !run.had_company || run.has_crash => None,
+            Outcome::Pass | Outcome::Interrupted | Outcome::Violation => None,
+            Outcome::Inconclusive if has_doubted_proof => None,
+            // The other clusters may have caused the stalls, and must not hide an outage by them.
+            Outcome::Inconclusive if run.is_excused_by_stalls => Some(Doubt::MissedDeadline),
+            Outcome::Liveness => Some(Doubt::MissedDeadline),
+            Outcome::Inconclusive | Outcome::Error => Some(Doubt::NoVerdict),
+        }
+    }
+
+    /// Whether the result is inconclusive after a run `alone` with this outcome, or without one.
+    pub(in crate::cli) fn remains(self, alone: Option<Outcome>) -> bool {
+        self == Doubt::MissedDeadline && alone < Some(Outcome::Liveness)
+    }
+}

@@ -1,0 +1,50 @@
+//! Tries on the real clock what has failed on a fast one.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::Effort;
+use super::trials::TrialRunner;
+use crate::cli::recorded_run::RecordedRun;
+use crate::scenario::Scenario;
+use crate::shrink::episodes::starting_points;
+use crate::symptom::Symptom;
+
+/// Runs the `shrunk` scenario, or else parts of the recorded one, until one fails alike. Returns the number of runs with a verdict, and the
+/// run that has failed, which is kept in `folder`.
+pub(in crate::cli) async fn try_real_clock(
+    recorded: RecordedRun,
+    symptom: &Symptom,
+    shrunk: Option<Scenario>,
+    folder: &Path,
+    effort: Effort,
+    interrupt: watch::Receiver<bool>,
+) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
+    let (whole, until) = (recorded.scenario.scenario.clone(), Instant::now() + effort.budget);
+    let mut trials = TrialRunner::new(recorded, symptom.clone(), folder.to_owned(), interrupt, effort);
+    let scenarios = shrunk.map_or_else(
+        || starting_points(&whole, trials.suspect, trials.last_relevant),
+        |shrunk| vec![shrunk],
+    );
+    for scenario in scenarios
+        .iter()
+        .map(Scenario::on_real_clock)
+        .cycle()
+        .take(effort.tries as usize)
+    {
+        if let (_, example @ Some(_)) = trials.measure(&scenario, 1, None, until).await? {
+            return Ok((
+                trials.decided_runs - trials.inconclusive_runs,
+                trials.finish(&scenario, example).await?,
+            ));
+        }
+    }
+    let runs = trials.decided_runs - trials.inconclusive_runs;
+    drop(trials);
+    // The directory is empty, or was never made.
+    let _ = std::fs::remove_dir(folder);
+    Ok((runs, None))
+}

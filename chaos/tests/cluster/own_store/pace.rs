@@ -1,0 +1,101 @@
+//! What a run waits for, and what it does not wait for twice.
+
+use reports::record::CheckStatus;
+
+use super::Variant;
+use crate::runs::{Scratch, chaos, printed, without_deadlines};
+
+const RESTART: &str = "name: restart\nduration: 60s\nfailover_time: 500ms\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
+                       episodes: [{ name: restart, steps: [kill: { target: n2, for: 100ms }] }]\n";
+
+#[test]
+fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny().write(scratch.folder.path());
+    let scenario = scratch.write(&format!(
+        "{RESTART}checks: {{ recovers_within: 10s, converges: 10s }}"
+    ));
+    let shown = printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=closed"]),
+        3,
+    );
+    // After a stall of the machine, the node gets its time again.
+    let facts = std::fs::read_to_string(scratch.out().join("facts.json")).unwrap();
+    let facts: serde_json::Value = serde_json::from_str(&facts).unwrap();
+    let has_stalled = !facts["observed"]["stalls"].as_array().unwrap().is_empty();
+    assert!(
+        has_stalled
+            || scratch
+                .verdict()
+                .reason
+                .contains("n2 had missed its deadline during the load"),
+        "{shown}"
+    );
+    assert_eq!(scratch.status_of("serves_again"), CheckStatus::Liveness);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Pass);
+}
+
+#[test]
+fn a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny().write(scratch.folder.path());
+    let scenario = scratch.write(&format!("{RESTART}clock_rate: 6"));
+    let shown = printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "election=6"]),
+        0,
+    );
+    assert!(
+        shown.contains("ran 6 times as fast") && !shown.contains("had missed"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn a_thin_load_on_the_reference_store_goes_on_until_it_can_have_a_verdict() {
+    let scratch = Scratch::new();
+    // As planned, it has 4 operations before the fault, and 60 in all.
+    let scenario = "name: thin\nduration: 1500ms\nworkload: { rate: 40/s, fresh_keys: 50%, scans: 0 }\n\
+                    faults: [kill: { target: n2, at: 100ms, for: 900ms }]";
+    printed(&scratch.run(&scratch.write(&without_deadlines(scenario)), &[]), 0);
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny()
+        .and("recovers_within: 10s\nepisodes: { nodes: [3] }")
+        .write(scratch.folder.path());
+    let mut hunt = chaos(&[
+        "hunt",
+        "--target",
+        &file,
+        "--with",
+        "bugs=closed",
+        "--jobs",
+        "2",
+        "--seed",
+        "1",
+        "--fail-fast",
+    ]);
+    let shown = printed(
+        &hunt
+            .args(["--shrink-for", "0s", "--out"])
+            .arg(scratch.out())
+            .output()
+            .unwrap(),
+        3,
+    );
+    let record: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(scratch.out().join("hunt.json")).unwrap()).unwrap();
+    let first = record["finds"][0]["folder"]
+        .as_str()
+        .and_then(|alone| alone.strip_suffix("-alone"))
+        .expect(&shown);
+    let verdict = std::fs::read_to_string(scratch.out().join(first).join("verdict.json")).unwrap();
+    assert!(
+        verdict.contains("other clusters ran on this machine too"),
+        "{verdict}"
+    );
+    scratch.wait_until_gone();
+}
