@@ -6,6 +6,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # With it, tests would rewrite their golden files and pass.
 unset UPDATE_GOLDEN
+# Every run begins with the checksum of `chaos`, and almost half of that file is symbols. For backtraces, set it to `none`.
+export CARGO_PROFILE_DEV_STRIP=${CARGO_PROFILE_DEV_STRIP:-symbols}
 
 # Other people's programs that Debian does not have. They are kept, like everything that is built.
 tools=$(realpath --canonicalize-missing target/tools)
@@ -19,13 +21,15 @@ fi
 # Steps that only compute. In a run of all steps, they start after `build` with the lowest priority, and use the processors while the tests
 # wait. Their output comes in their turn, and their time is how long they had to be waited for.
 background_steps=()
+# If it names a directory, each step that passes is noted there. A run of all steps leaves out those that have passed with the same files.
+passed_steps=
 # The process group of each step that has started and not ended.
 declare -A groups=()
 
 # run_steps 'NAME…' ARGUMENTS…: runs the steps that the arguments name, or all. A failed step does not stop the others, unless it is one
 # that they need: `install` or `build`.
 run_steps() {
-    local all name began status report=() failed=()
+    local all name began status state named=$# report=() failed=()
     read -ra all <<<"$1"
     shift
     for name in "$@"; do
@@ -37,12 +41,18 @@ run_steps() {
     done
     if [ $# -eq 0 ]; then set -- "${all[@]}"; else background_steps=(); fi
 
+    [ -z "$passed_steps" ] || { mkdir -p "$passed_steps"; state=$(state_of_checkout); }
     scratch=$(mktemp -d)
     # As root, some stores run as another user.
     chmod a+x "$scratch"
     trap 'for name in "${!groups[@]}"; do end_step "$name"; done; rm -rf "$scratch"' EXIT
     trap 'exit 130' INT TERM HUP
     for name in "$@"; do
+        if [[ -n $passed_steps && $named -eq 0 && $(cat "$passed_steps/$name" 2>/dev/null) == "$state" ]]; then
+            report+=("$(printf '%-8s %7s  %s' ok earlier "$name")")
+            continue
+        fi
+        [ -z "$passed_steps" ] || rm -f "$passed_steps/$name"
         printf '\n== %s\n' "$name"
         began=$SECONDS status=0
         if [ -z "${groups[$name]:-}" ]; then start_step "$name"; fi
@@ -55,6 +65,7 @@ run_steps() {
             *) status=FAILED failed+=("$name") ;;
         esac
         report+=("$(printf '%-8s %5s s  %s' "$status" $((SECONDS - began)) "$name")")
+        if [[ $status == ok && -n $passed_steps ]]; then echo "$state" >"$passed_steps/$name"; fi
         if [[ $status == FAILED && $name =~ ^(install|build)$ ]]; then break; fi
         if [ "$name" = build ]; then start_background_steps; fi
     done
@@ -62,6 +73,17 @@ run_steps() {
     printf '\n== %s of %s steps ran, in %s s\n' ${#report[@]} $# "$SECONDS"
     printf '%s\n' "${report[@]}"
     [ ${#failed[@]} -eq 0 ] || fail "to repeat what failed: $0 ${failed[*]}"
+}
+
+# A checksum of the commit, of all changes since, and of the compiler's version.
+state_of_checkout() {
+    git rev-parse HEAD >/dev/null || fail 'this needs a clone of the repository'
+    {
+        git rev-parse HEAD
+        git diff --binary HEAD
+        git ls-files -z --others --exclude-standard | xargs --null --no-run-if-empty sha256sum
+        rustc --version
+    } | sha256sum
 }
 
 start_background_steps() {
@@ -303,8 +325,15 @@ prepare_places() {
     build_tests
 }
 
-prepare_matrix() {
-    prepare_places
+prepare_controls() {
+    install_stores
+    install_nats
+    install_examples
     cargo build --locked --release
-    export WHITEWATER_RELEASE_CHAOS=$PWD/target/release/chaos
 }
+
+# The ignored tests that `.ci/run` has, and that `.ci/release` leaves out. Their stores have each kind of client: built in, declared HTTP,
+# and a program.
+# shellcheck disable=SC2034 # for the scripts that read this file
+declare -r SSH_TEST_OF_RUN=places::a_scenario_passes_on_hosts STORE_TESTS_OF_RUN=(etcd::etcd_survives_the_loss_of_its_leader
+    planted_losses::etcd planted_losses::redis settings::redis own_store::etcd_http:: own_store::programs::runs::tarantool)

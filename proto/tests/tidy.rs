@@ -78,8 +78,13 @@ fn manuals() -> impl Iterator<Item = PathBuf> {
     files("md").into_iter().chain([PathBuf::from("README.md")])
 }
 
-/// The scripts of the tiers of tests.
-const TIERS: [&str; 4] = [".ci/run", ".ci/lab", ".ci/release", ".ci/soak"];
+/// The scripts of the two tiers of tests, and of the measurements.
+const TIERS: [&str; 3] = [".ci/run", ".ci/release", ".ci/measure"];
+/// Commands of the manuals that do a part of what a step does.
+const PARTS_OF_STEPS: [&str; 2] = [
+    "cargo test -p checker",
+    "cargo run --release --bin chaos -- run --gallery --target redis",
+];
 
 /// A block marked `sh` holds commands for a fresh clone. Other blocks may hold placeholders.
 #[test]
@@ -88,7 +93,7 @@ fn every_command_in_the_manuals_is_run_by_a_tier() {
     let commands = scripts
         .lines()
         .map(|line| line.trim_start().trim_start_matches("check "));
-    let commands: Vec<&str> = commands.collect();
+    let commands: Vec<&str> = commands.chain(PARTS_OF_STEPS).collect();
     let mut count = 0;
     for manual in manuals() {
         for block in read(&manual).split("```sh\n").skip(1) {

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO, Any
 
 VALUE_BYTES = 256
-INSTALL = "`.ci/release peers` builds and installs all that is needed"
+INSTALL = "`.ci/measure peers` builds and installs all that is needed"
 
 
 class Failed(Exception):

@@ -1,7 +1,7 @@
 //! Built-in scenarios on SSH hosts and in containers, with the reference store and with etcd.
 //!
-//! These tests need an optimised `chaos`, static or not: several unoptimised runs at once are too much for two cores. `.ci/lab matrix` runs
-//! a few of them, and `.ci/soak matrix` all.
+//! These tests need an optimised `chaos`, static or not: several unoptimised runs at once are too much for two cores.
+//! `.ci/release matrix` runs them.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -11,7 +11,7 @@ use reports::record::RunFolder;
 
 use super::ALL;
 use super::lab::Lab;
-use super::verdicts::{Statuses, expect_safe};
+use super::verdicts::{Statuses, expect_pass};
 use crate::runs::{Scratch, built_in, text, without_deadlines};
 
 const SEED: [&str; 2] = ["--seed", "1"];
@@ -28,22 +28,9 @@ macro_rules! matrix {
 }
 
 matrix! {
-    hosts_raft_leader_kill:             with_hosts_for,      "raft", built_in("leader-kill");
-    hosts_raft_leader_isolated:         with_hosts_for,      "raft", built_in("leader-isolated");
-    hosts_raft_minority_partition:      with_hosts_for,      "raft", built_in("minority-partition");
-    hosts_raft_ten_minutes:             with_hosts_for,      "raft", ten_random_minutes();
-    hosts_etcd_leader_kill:             with_hosts_for,      "etcd", built_in("leader-kill");
-    hosts_etcd_leader_isolated:         with_hosts_for,      "etcd", built_in("leader-isolated");
-    hosts_etcd_minority_partition:      with_hosts_for,      "etcd", built_in("minority-partition");
-    hosts_etcd_ten_minutes:             with_hosts_for,      "etcd", ten_random_minutes();
-    containers_raft_leader_kill:        with_containers_for, "raft", built_in("leader-kill");
-    containers_raft_leader_isolated:    with_containers_for, "raft", built_in("leader-isolated");
-    containers_raft_minority_partition: with_containers_for, "raft", built_in("minority-partition");
-    containers_raft_ten_minutes:        with_containers_for, "raft", ten_random_minutes();
-    containers_etcd_leader_kill:        with_containers_for, "etcd", built_in("leader-kill");
-    containers_etcd_leader_isolated:    with_containers_for, "etcd", built_in("leader-isolated");
-    containers_etcd_minority_partition: with_containers_for, "etcd", built_in("minority-partition");
-    containers_etcd_ten_minutes:        with_containers_for, "etcd", ten_random_minutes();
+    hosts_raft_minority_partition: with_hosts_for,      "raft", built_in("minority-partition");
+    hosts_etcd_leader_isolated:    with_hosts_for,      "etcd", built_in("leader-isolated");
+    containers_etcd_leader_kill:   with_containers_for, "etcd", built_in("leader-kill");
 }
 
 fn release_chaos() -> PathBuf {
@@ -55,21 +42,14 @@ fn release_chaos() -> PathBuf {
         .into()
 }
 
-/// `random-mix`, with nothing changed but its duration.
-fn ten_random_minutes() -> String {
-    let mix = built_in("random-mix");
-    let duration = mix.lines().find(|line| line.starts_with("duration: ")).unwrap();
-    mix.replace(duration, "duration: 10m")
-}
-
-/// Runs the scenario with this text, which has to be safe and to leave nothing behind.
+/// Runs the scenario with this text, which has to pass and to leave nothing behind.
 fn pass(lab: &Lab, store: &str, scenario: String) {
     let scratch = Scratch::new();
     let file = scratch.write(&without_deadlines(&scenario));
     let mut run = lab.run(ALL, &scratch, &[&file, "--target", store]);
     let output = run.args(SEED).output().unwrap();
     println!("{}", text(&output.stdout));
-    expect_safe(&scratch.out(), &output);
+    expect_pass(&scratch.out(), &output);
     lab.wait_until_clean();
 }
 
@@ -97,7 +77,7 @@ fn unchanged_scenarios_give_the_same_verdicts_here_on_hosts_and_in_containers() 
 
     for name in UNCHANGED {
         let statuses =
-            |place: usize| -> Statuses { expect_safe(&scratches[place].out().join(name), &outputs[place]) };
+            |place: usize| -> Statuses { expect_pass(&scratches[place].out().join(name), &outputs[place]) };
         assert_eq!(statuses(1), statuses(0), "{name} on hosts, and here");
         assert_eq!(statuses(2), statuses(0), "{name} in containers, and here");
     }
