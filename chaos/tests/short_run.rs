@@ -7,7 +7,7 @@ use crate::runs::{Scratch, faults, printed, without_deadlines};
 #[test]
 fn no_acknowledged_write_is_lost_with_the_leader() {
     let scratch = Scratch::new();
-    let scenario = "name: short\nduration: 5s\nworkload: { rate: 100/s, clients: 16 }\nfaults: [kill: { target: leader, at: 2s, for: 500ms }]";
+    let scenario = "name: short\nduration: 7s\nworkload: { rate: 100/s, clients: 16 }\nfaults: [kill: { target: leader, at: 2s, for: 500ms }]";
     let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
     let printed = printed(&output, 0);
     for check in [
