@@ -167,9 +167,14 @@ eventually() {
 }
 
 # Runs a command of `cargo test`, and fails if it selects no test, as it would after a test was renamed. The tests that fail are named
-# again before the summary, since a CI service may show only the end of the output.
+# again before the summary, with their first messages, since a CI service may show only the end of the output.
 some_tests() {
-    "$@" | tee "$scratch/tests" || { grep --text '^test .* FAILED$' "$scratch/tests" >>"$scratch/failed-tests"; return 1; }
+    "$@" | tee "$scratch/tests" || {
+        grep --text '^test .* FAILED$' "$scratch/tests" >>"$scratch/failed-tests" || return 1
+        grep --text -E '^thread .* panicked|^(INCONCLUSIVE|LIVENESS|VIOLATION|ERROR)' --after-context 1 --max-count 6 "$scratch/tests" |
+            cut -c -300 >>"$scratch/failed-tests"
+        return 1
+    }
     grep --quiet '^test result: ok\. [1-9]' "$scratch/tests" || { echo "error: no test ran: $*" >&2; return 1; }
 }
 
