@@ -201,7 +201,9 @@ fn an_error_that_lies_during_a_fault_is_named() {
         "was taken as `fail`, and yet it was applied",
         "{ status: 503, is: fail }",
     ];
-    is_named(&with_bug("lying-error"), 7, &parts);
+    // The store lies whenever its leader steps down. With the usual timeout, a busy machine causes that at an earlier step.
+    let variant = with_bug("lying-error").replace("election: '0.3'", "election: '1.5'");
+    is_named(&variant, 7, &parts);
 }
 
 #[test]
