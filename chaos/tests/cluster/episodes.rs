@@ -48,7 +48,7 @@ fn a_run_measures_its_failover_time_and_proves_steps_that_hit_a_starting_node() 
     let scenario = "
 name: at-once
 duration: 120s
-workload: { rate: 200/s, clients: 64, scans: 0 }
+workload: { rate: 200/s, clients: 64 }
 episodes:
   - name: blinks
     steps:

@@ -115,6 +115,21 @@ impl Secrets<'_> {
 }
 
 impl RecordedRun {
+    /// The episode during which the run has failed, if its files show that.
+    pub(super) fn suspect(&self) -> Option<usize> {
+        let (verdict, timeline) = (
+            self.folder.read_verdict().ok()??,
+            self.folder.read_timeline().ok()??,
+        );
+        let episodes = self.folder.read_episodes().ok()?.runs;
+        crate::verdict::suspect(
+            &verdict,
+            &episodes,
+            timeline.halt.as_ref(),
+            timeline.final_reads_from,
+        )
+    }
+
     /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran
     /// before. `secrets` has what the record leaves out. Returns an error message if the run cannot be repeated.
     pub(super) fn read(path: &Path, on: Option<&Path>, secrets: Secrets<'_>) -> Result<RecordedRun, String> {

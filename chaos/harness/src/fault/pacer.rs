@@ -142,6 +142,11 @@ impl Pacer {
         state.has_missed_deadline || (state.is_late(now) && !state.has_recovered())
     }
 
+    /// Whether the store has acknowledged as many writes as a run without faults needs.
+    pub(crate) fn has_seen_writes(&self) -> bool {
+        self.lock().acknowledged.len() == RECOVERY_WRITES
+    }
+
     /// By how much the schedule is late.
     pub(crate) fn delay(&self) -> Nanos {
         self.lock().delay

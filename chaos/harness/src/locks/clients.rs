@@ -72,6 +72,11 @@ impl LockClients {
         clients
     }
 
+    /// Whether there are clients, and their operations so far are not `enough`.
+    pub(crate) fn lack(&self, enough: fn(&[LockOperation]) -> bool) -> bool {
+        !self.tasks.is_empty() && !enough(&self.log.operations())
+    }
+
     /// Stops the clients, and returns their operations in order of invocation.
     pub(crate) async fn finish(mut self) -> Vec<LockOperation> {
         self.tasks.shutdown().await;

@@ -23,8 +23,6 @@ pub(crate) struct Finished {
     /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
     pub(crate) exploration: Exploration,
-    /// Whether a node has exited without a cause.
-    pub(crate) has_crash: bool,
     /// Whether other clusters of the same command have run on this machine meanwhile.
     pub(crate) had_company: bool,
     /// Whether the run had company, and only stalls of the machine keep it from being a liveness violation.
@@ -42,20 +40,25 @@ impl Finished {
         mut manifest: Manifest,
         ended: Result<RunRecord, Failure>,
     ) -> Result<Finished, RecordError> {
-        let folder = run.folder;
+        let (folder, had_company, mut is_excused_by_stalls) = (run.folder, run.had_company(), false);
         let mut results = record::Run {
             folder: folder.name(),
             ..record::Run::default()
         };
-        let (Judgement { verdict, anomalies }, mut record) = match ended {
+        let (Judgement { verdict, anomalies }, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
                 record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
                 record.is_external = manifest.is_external();
-                record.had_company = run.had_company();
+                record.had_company = had_company;
                 results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
-                let judged =
-                    panics::catch(|| verdict::judge(run.scenario, &mut record, &CheckOptions::default()));
+                let judged = panics::catch(|| {
+                    let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
+                    is_excused_by_stalls = had_company
+                        && judgement.verdict.outcome == Outcome::Inconclusive
+                        && verdict::is_late_but_for_stalls(run.scenario, &mut record);
+                    judgement
+                });
                 let judgement = judged.unwrap_or_else(|panic| {
                     let (interrupted, error) = (false, panic.to_string());
                     Unfinished {
@@ -85,10 +88,6 @@ impl Finished {
             }
         };
         folder.write_verdict_with(&verdict, &anomalies)?;
-        let is_excused_by_stalls = verdict.outcome == Outcome::Inconclusive
-            && record.as_mut().is_some_and(|record| {
-                record.had_company && verdict::is_late_but_for_stalls(run.scenario, record)
-            });
         let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
         let exploration = record.as_ref().map(explore).unwrap_or_default();
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
@@ -96,7 +95,6 @@ impl Finished {
             .as_ref()
             .map(|record| record.episodes.clone())
             .unwrap_or_default();
-        let has_crash = record.as_ref().is_some_and(RunRecord::has_crash);
         let detail = add_observed(&mut results, folder, record);
         let mut finished = Finished {
             folder: folder.clone(),
@@ -104,9 +102,8 @@ impl Finished {
             anomalies,
             episodes,
             exploration,
-            has_crash,
             is_excused_by_stalls,
-            had_company: run.had_company(),
+            had_company,
             plan: run.scenario.expand(),
             report: None,
         };

@@ -12,6 +12,8 @@ use super::failure::Failure;
 use super::online::OnlineChecker;
 use crate::clients::EventSink;
 use crate::cluster::{ClusterError, NodeNames};
+use crate::scenario::Scenario;
+use crate::verdict;
 
 /// Writes events and observations to disk as they arrive, and keeps them in memory for the checkers. Clones share
 /// their state.
@@ -64,6 +66,10 @@ impl Recorder {
         state.history_writer.append(event)?;
         state.events.push(event.clone());
         Ok(())
+    }
+
+    pub(super) fn has_enough_observations(&self, scenario: &Scenario) -> bool {
+        verdict::has_enough_observations(scenario, &self.lock().observations)
     }
 
     pub(super) fn take_answers(&self) -> Vec<Answer> {

@@ -117,6 +117,21 @@ impl TransactionClients {
             .map(|reader| std::mem::take(&mut reader.shared().transactions));
         all.unwrap_or_default()
     }
+
+    /// Gives the number of commits so far, if the scenario has transactions.
+    pub(crate) fn commit_counter(&self) -> impl Fn() -> Option<usize> + use<> {
+        let shared = self.reader.as_ref().map(|reader| Arc::clone(&reader.shared));
+        move || {
+            let shared = shared.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner);
+            Some(
+                shared
+                    .transactions
+                    .iter()
+                    .filter_map(Transaction::committed)
+                    .count(),
+            )
+        }
+    }
 }
 
 struct Client {

@@ -19,7 +19,7 @@ use crate::syntax::FileEvent;
 const LONG_WAIT: Duration = Duration::from_secs(30);
 const LONG_WAIT_FAILOVERS: u32 = 30;
 
-/// What a run has explored. The default value stands for a run without episodes.
+/// What a run has explored. Without episodes, only `has_crash` is set.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Exploration {
     pub(crate) failover_time: Option<Duration>,
@@ -29,6 +29,7 @@ pub(crate) struct Exploration {
     pub(crate) proven_faults: u64,
     /// Whether the run has a verdict on safety, whatever became of its deadlines.
     pub(crate) has_judged_safety: bool,
+    /// Whether a node has exited without a cause.
     pub(crate) has_crash: bool,
     pub(crate) acknowledged: u64,
     /// The length of the load.
@@ -55,7 +56,10 @@ impl Exploration {
         verdict: &Verdict,
     ) -> Exploration {
         if scenario.episodes.is_empty() {
-            return Exploration::default();
+            return Exploration {
+                has_crash: record.has_crash(),
+                ..Exploration::default()
+            };
         }
         let nodes: Vec<String> = nodes.iter().map(|node| node.id.clone()).collect();
         let faults = record.windows.iter().zip(&record.plan);

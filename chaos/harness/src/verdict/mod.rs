@@ -18,6 +18,7 @@ mod liveness;
 mod locks;
 pub(crate) mod node_reads;
 mod nodes;
+mod observations;
 mod partitions;
 mod periods;
 mod reason;
@@ -38,9 +39,7 @@ use std::time::Duration;
 use checker::Options;
 use checker::history::History;
 use record::transaction::Isolation;
-use record::{
-    Anomaly, Check, CheckName, CheckStatus, FaultWindow, Halt, Nanos, NodeSample, Observation, Outcome, Phase,
-};
+use record::{Anomaly, Check, CheckName, CheckStatus, FaultWindow, Halt, Nanos, NodeSample, Outcome, Phase};
 use stores::declared::Adapter;
 
 pub(crate) use self::adapter::ClientBreak;
@@ -51,11 +50,14 @@ use self::evidence::limit_checks;
 pub(crate) use self::evidence::limit_history;
 pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
 pub(crate) use self::liveness::shards::ShardWait;
+pub(crate) use self::locks::has_contention;
 pub(crate) use self::nodes::{have_converged, invariants};
 use self::nodes::{invariant_checks, node_checks};
+pub(crate) use self::observations::has_enough_observations;
 pub(crate) use self::periods::finding_periods;
 pub(crate) use self::reason::Judgement;
 pub(crate) use self::run_record::{LoadPeriod, RunRecord};
+pub(crate) use self::transactions::COMMITS_MIN;
 pub(crate) use self::wait::{Round, Wait};
 use crate::analysis::coverage;
 use crate::analysis::history::{self, CheckContext, Events, Guarded, Judged};
@@ -65,9 +67,6 @@ use crate::fault::{Availability, InjectedFault, PlannedFault, Process};
 use crate::scenario::{LostWrites, Scenario, Target};
 use crate::store::{Assumption, Guarantees};
 use crate::testbed::{evidence_of, neutral_evidence};
-
-/// With fewer answered scans, the check is inconclusive.
-const SCANS_MIN: usize = 10;
 
 /// What `chaos check` can ask of the checkers beside the scenario. A run uses the defaults.
 #[derive(Default)]
@@ -281,7 +280,7 @@ fn cluster_checks(
     anomalies: &mut Vec<Anomaly>,
 ) {
     let nodes = context.events.replicas;
-    checks.extend(unobserved(scenario, record));
+    checks.extend(observations::unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, context));
     if let Some(comparison) = &record.comparison
         && scenario.checks.converges.deadline().is_some()
@@ -476,58 +475,6 @@ fn history_checks(
         .checks
         .push(CheckName::Integrity.check(status, detail));
     (guarded, coverage)
-}
-
-/// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
-fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
-    if record.halt.is_some() || record.interrupted {
-        return Vec::new();
-    }
-    let (mut watches, mut sessions, mut scans) = (BTreeSet::new(), BTreeSet::new(), 0);
-    for observation in &record.observations {
-        match observation {
-            Observation::Watch(message) => drop(watches.insert(message.watch)),
-            Observation::Scan(_) => scans += 1,
-            // Each session has its own key.
-            Observation::Stamped(answer) => drop(sessions.insert(answer.key.as_str())),
-        }
-    }
-    let workload = &scenario.workload;
-    let scans_expected = match workload.scans.value {
-        0 => 0,
-        _ => SCANS_MIN,
-    };
-    let expectations = [
-        (
-            CheckName::Watches,
-            workload.watches.value as usize,
-            watches.len(),
-            "watches received events",
-        ),
-        (
-            CheckName::Scans,
-            scans_expected,
-            scans,
-            "required scans were answered",
-        ),
-        (
-            CheckName::ExactlyOnce,
-            workload.sessions.value as usize,
-            sessions.len(),
-            "sessions had an acknowledged write",
-        ),
-    ];
-    let insufficient = expectations
-        .into_iter()
-        .filter(|(_, expected, actual, _)| actual < expected);
-    insufficient
-        .map(|(name, expected, actual, what)| {
-            name.check(
-                CheckStatus::Inconclusive,
-                format!("only {actual} of {expected} {what}"),
-            )
-        })
-        .collect()
 }
 
 /// The violation that stopped the run.

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{CheckStatus, Outcome, Role, ScanAnswer};
+use record::{CheckStatus, Outcome, Role};
 
 use super::nodes::{crash_check, damage_noticed};
 use super::*;
@@ -104,37 +104,6 @@ fn unreported_corruption_is_a_violation() {
     // The verdict reports it too, although nothing else was observed.
     let verdict = verdict(&scenario, &["n1".to_owned()], &mut record).verdict;
     assert_eq!(verdict.outcome, Outcome::Violation);
-}
-
-#[test]
-fn checks_without_observations_are_inconclusive() {
-    let scenario = scenario("- kill: { target: leader, at: 3s, for: 1s }");
-    let mut record = empty_record(&scenario);
-    let unobserved_names = |record: &RunRecord| -> Vec<String> {
-        let checks = unobserved(&scenario, record);
-        assert!(
-            checks
-                .iter()
-                .all(|check| check.status == CheckStatus::Inconclusive)
-        );
-        checks.into_iter().map(|check| check.name).collect()
-    };
-    assert_eq!(unobserved_names(&record), ["watches", "scans", "exactly_once"]);
-    let scan = Observation::Scan(ScanAnswer {
-        begun: 1,
-        time: 2,
-        node: "n1".to_owned(),
-        start: String::new(),
-        end: None,
-        index: 1,
-        entries: Vec::new(),
-    });
-    record.observations = vec![scan; SCANS_MIN - 1];
-    assert_eq!(unobserved_names(&record), ["watches", "scans", "exactly_once"]);
-    record.observations.extend(record.observations.first().cloned());
-    assert_eq!(unobserved_names(&record), ["watches", "exactly_once"]);
-    record.interrupted = true;
-    assert_eq!(unobserved_names(&record), [""; 0]);
 }
 
 /// Others may go on writing to an external cluster. Its nodes are compared at an earlier index then.
@@ -472,4 +441,53 @@ fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
             "{fault}: {targets:?}"
         );
     }
+}
+
+#[test]
+fn safety_is_judged_if_the_keys_were_read_back_and_only_deadlines_are_undecided() {
+    let is_judged = |record: &RunRecord, lost_writes, other: CheckName, status| {
+        let checks = [(CheckName::LostWrites, lost_writes), (other, status)];
+        validity::has_judged_safety(
+            record,
+            &checks.map(|(name, status)| name.check(status, String::new())),
+        )
+    };
+    let with_undecided =
+        |record: &RunRecord, name| is_judged(record, CheckStatus::Pass, name, CheckStatus::Inconclusive);
+    let mut record = RunRecord::default();
+    assert!(with_undecided(&record, CheckName::RecoversWithin));
+    for name in [
+        CheckName::Linearizable,
+        CheckName::Traffic,
+        CheckName::Converges,
+        CheckName::FaultsEffective,
+    ] {
+        assert!(!with_undecided(&record, name), "{name}");
+    }
+    assert!(!is_judged(
+        &record,
+        CheckStatus::Skipped,
+        CheckName::Linearizable,
+        CheckStatus::Pass
+    ));
+    assert!(!is_judged(
+        &record,
+        CheckStatus::Pass,
+        CheckName::Linearizable,
+        CheckStatus::Violation
+    ));
+
+    // A missed deadline has ended the episodes. They have tested something only if a fault is proven.
+    record.episodes.waits.push(record::ServiceWait {
+        from: 2,
+        until: 3,
+        has_ended: false,
+        not_serving: Vec::new(),
+    });
+    assert!(!with_undecided(&record, CheckName::FaultsEffective));
+    record.windows.push(FaultWindow {
+        evidence: vec![evidence_of(true, String::new())],
+        ..window(&["n1"], 1, 2)
+    });
+    assert!(with_undecided(&record, CheckName::FaultsEffective));
 }

@@ -1,6 +1,6 @@
 //! What a run waits for, and what it does not wait for twice.
 
-use reports::record::CheckStatus;
+use record::{CheckName, CheckStatus, Outcome, RunFolder, Verdict};
 
 use super::Variant;
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
@@ -54,7 +54,7 @@ fn a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
 fn a_thin_load_on_the_reference_store_goes_on_until_it_can_have_a_verdict() {
     let scratch = Scratch::new();
     // As planned, it has 4 operations before the fault, and 60 in all.
-    let scenario = "name: thin\nduration: 1500ms\nworkload: { rate: 40/s, fresh_keys: 50%, scans: 0 }\n\
+    let scenario = "name: thin\nduration: 1500ms\nworkload: { rate: 40/s, fresh_keys: 50% }\n\
                     faults: [kill: { target: n2, at: 100ms, for: 900ms }]";
     printed(&scratch.run(&scratch.write(&without_deadlines(scenario)), &[]), 0);
 }
@@ -98,4 +98,46 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
         "{verdict}"
     );
     scratch.wait_until_gone();
+}
+
+#[test]
+fn shrinking_keeps_a_run_with_another_safety_violation() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny().write(scratch.folder.path());
+    let scenario = scratch.write(
+        "name: forget\nduration: 2s\nworkload: { rate: 100/s, keys: 2, fresh_keys: 50% }\n\
+         checks: { recovers_within: false, converges: false }\nfaults: [kill: { target: all, at: 1s, for: 100ms }]",
+    );
+    printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]),
+        1,
+    );
+    // As if the recorded run had only crashed.
+    let crash = CheckName::NoCrashes.check(CheckStatus::Liveness, String::new());
+    let verdict = Verdict {
+        outcome: Outcome::Liveness,
+        reason: String::new(),
+        checks: vec![crash],
+    };
+    RunFolder::open(scratch.out())
+        .unwrap()
+        .write_verdict(&verdict)
+        .unwrap();
+
+    let out = scratch.folder.path().join("shrunk");
+    let output = chaos(&["shrink", "--trust", "--tries", "1", "--out"])
+        .args([&out, &scratch.out()])
+        .output();
+    let shown = printed(&output.unwrap(), 4);
+    let kept = shown
+        .lines()
+        .find_map(|line| line.split_once("is kept in "))
+        .expect(&shown)
+        .1;
+    let run = RunFolder::open(kept).unwrap();
+    assert_eq!(run.read_verdict().unwrap().unwrap().outcome, Outcome::Violation);
+    assert_eq!(
+        run.read_manifest().unwrap().unwrap().command[2],
+        format!("{kept}/scenario.yaml")
+    );
 }

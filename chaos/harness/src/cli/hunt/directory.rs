@@ -9,7 +9,7 @@ use record::latest::LATEST;
 use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, HUNT_PAGE, Hunt, OutputFile, io_error};
 
 use super::super::outputs::{folder_error, new_folder_error};
-use super::super::shrink::remove;
+use super::super::shrink::{other_violations, remove};
 use super::HuntArgs;
 use crate::runner::{heal, unhealed};
 
@@ -123,7 +123,9 @@ impl Directory {
             let name = folder
                 .file_name()
                 .and_then(|name| name.to_str()?.split(['-', '.']).next());
-            if name.is_some_and(|name| name.parse::<u64>().is_ok()) && !known.contains(&folder) {
+            // A search that is repeated takes over the violations that it has met.
+            let is_needed = known.contains(&folder) || !other_violations(&folder).is_empty();
+            if name.is_some_and(|name| name.parse::<u64>().is_ok()) && !is_needed {
                 remove(&folder)?;
             }
         }

@@ -13,7 +13,7 @@ use super::job::{Planned, draw};
 use super::ledger::Search;
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
-use crate::cli::shrink::{Effort, Shrinking, remove, shrink_run, try_real_clock};
+use crate::cli::shrink::{Effort, Shrinking, shrink_run, try_real_clock};
 use crate::runner::{self, Engine, SCENARIO_FILE};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
@@ -134,7 +134,6 @@ impl Hunter<'_> {
         let has_company = slot.begin_run().has_company;
         let (mut tries, mut failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
         if failed.is_some() && is_missed_deadline && has_company.load(Ordering::Relaxed) {
-            remove(&folder)?;
             slot.be_alone().await;
             slot.begin_run();
             (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
@@ -156,6 +155,7 @@ impl Hunter<'_> {
         let Some((recorded, symptom)) = self.failed_run(run) else {
             return Ok((0, None));
         };
+        self.clear_search(run, folder)?;
         let effort = Effort {
             tries: TRIES_ON_REAL_CLOCK,
             budget: (self.arguments.time.0 / REAL_CLOCK_DIVISOR)
@@ -163,7 +163,7 @@ impl Hunter<'_> {
                 .min(self.time_until_overdue()),
             is_part_of_hunt: true,
         };
-        try_real_clock(
+        let tried = try_real_clock(
             recorded,
             &symptom,
             shrunk.cloned(),
@@ -171,7 +171,9 @@ impl Hunter<'_> {
             effort,
             self.interrupt.clone(),
         )
-        .await
+        .await;
+        self.adopt_other_violations(run, folder)?;
+        tried
     }
 
     /// A path as the record has it.
@@ -231,7 +233,7 @@ impl Hunter<'_> {
 
     /// Reads the run of a find. The directory of a resumed hunt may come from anybody, so the run may name no program, file or host that
     /// the options do not. Returns an error message.
-    fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
+    pub(super) fn recorded(&self, run: &Path) -> Result<RecordedRun, String> {
         let secrets = Secrets {
             settings: &self.arguments.store.with,
             node_arguments: &self.arguments.node_arguments,
@@ -286,12 +288,10 @@ impl Hunter<'_> {
         };
         let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
-        if folder.exists() {
-            // It is from a search that was cut short, and the record on the disk may refer to it.
-            self.save()?;
-            remove(&folder)?;
-        }
-        let smallest = match shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await? {
+        self.clear_search(run, &folder)?;
+        let searched = shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await;
+        self.adopt_other_violations(run, &folder)?;
+        let smallest = match searched? {
             Shrinking::Found(smallest) => smallest,
             Shrinking::NotReproduced { runs, had_errors } => {
                 return Ok((self.not_reproduced(runs, had_errors), None));

@@ -13,6 +13,7 @@ mod failover_times;
 mod finds;
 mod job;
 mod ledger;
+mod other_violations;
 mod processes;
 mod progress;
 mod reach;

@@ -21,7 +21,7 @@ impl Doubt {
         let has_doubted_proof =
             checks.any(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some());
         match verdict.outcome {
-            _ if !run.had_company || run.has_crash => None,
+            _ if !run.had_company || run.exploration.has_crash => None,
             Outcome::Pass | Outcome::Interrupted | Outcome::Violation => None,
             Outcome::Inconclusive if has_doubted_proof => None,
             // The other clusters may have caused the stalls, and must not hide an outage by them.

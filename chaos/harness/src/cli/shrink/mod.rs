@@ -1,5 +1,6 @@
 //! `chaos shrink`.
 
+mod other_violations;
 mod real_clock;
 mod search;
 mod trials;
@@ -12,6 +13,7 @@ use clap::Args;
 use record::EvidenceLevel;
 use reports::record::{DEFAULT_RUNS_ROOT, Outcome, default_run_path, unix_time_ms};
 
+pub(super) use self::other_violations::{move_try, other_violations, remove_other_violations};
 pub(super) use self::real_clock::try_real_clock;
 pub(super) use self::search::{Effort, Shrinking, shrink_run};
 use self::search::{Smallest, describe};
@@ -143,6 +145,12 @@ async fn shrink(
         Shrinking::NotReproduced { .. } => print_stderr(&format!(
             "the runs did not reproduce the failure ({symptom}); {advice}"
         )),
+    }
+    for run in other_violations(&folder) {
+        print_stderr(&format!(
+            "note: a run had another safety violation, and is kept in {}",
+            run.display()
+        ));
     }
     Ok(match shrunk {
         _ if *interrupt.borrow() => Outcome::Interrupted,

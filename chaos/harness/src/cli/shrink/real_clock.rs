@@ -44,7 +44,7 @@ pub(in crate::cli) async fn try_real_clock(
     }
     let runs = trials.decided_runs - trials.inconclusive_runs;
     drop(trials);
-    // The directory is empty, or was never made.
+    // The directory stays if it has other violations.
     let _ = std::fs::remove_dir(folder);
     Ok((runs, None))
 }

@@ -99,7 +99,7 @@ pub(in crate::cli) async fn shrink_run(
     let Some(result) = search(&original, &about, effort, &mut trials).await? else {
         let (runs, had_errors) = (trials.decided_runs, trials.had_errors);
         drop(trials);
-        // The directory is empty.
+        // The directory stays if it has other violations.
         let _ = std::fs::remove_dir(folder.path());
         return Ok(Shrinking::NotReproduced { runs, had_errors });
     };

@@ -16,12 +16,13 @@ use tokio::time::Instant;
 use super::super::recorded_run::RecordedRun;
 use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, print_timed, progress_bar};
+use super::other_violations::{destination, move_try};
 use super::search::Effort;
 use crate::runner::{self, Engine, Finished, RunEvent, SCENARIO_FILE, Steering};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
-use crate::verdict::{last_relevant, suspect};
+use crate::verdict::last_relevant;
 use crate::{cluster, sim};
 
 /// Subdirectory of the run that is kept in the end.
@@ -90,16 +91,13 @@ impl TrialRunner {
         let has_episodes = !recorded.scenario.scenario.episodes.is_empty();
         let timeline = recorded.folder.read_timeline().ok().flatten();
         let halt = timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
-        let final_reads_from = timeline.as_ref().and_then(|timeline| timeline.final_reads_from);
         let verdict = recorded.folder.read_verdict().ok().flatten();
         let episodes = recorded.folder.read_episodes().unwrap_or_default().runs;
         TrialRunner {
             is_deterministic: is_deterministic(&recorded),
             varies_seeds: has_episodes && recorded.arguments.engine == Engine::Sim,
             violation_at: halt.map(|halt| Duration::from_nanos(halt.seen)),
-            suspect: verdict
-                .as_ref()
-                .and_then(|verdict| suspect(verdict, &episodes, halt, final_reads_from)),
+            suspect: recorded.suspect(),
             last_relevant: verdict
                 .as_ref()
                 .and_then(|verdict| last_relevant(verdict, &episodes)),
@@ -161,6 +159,17 @@ impl TrialRunner {
                     halted_at,
                 )
             };
+            if let Some(folder) = &run.folder
+                && let Some(kept) = destination(&self.folder, &self.symptom, &verdict)
+            {
+                if kept.exists() {
+                    remove(folder)?;
+                } else {
+                    move_try(folder, &kept)?;
+                }
+                // The violation may have stopped the run, so it does not count.
+                continue;
+            }
             self.inconclusive_runs += u32::from(verdict.outcome == Outcome::Inconclusive);
             if verdict.outcome == Outcome::Error {
                 self.had_errors = true;

@@ -17,7 +17,7 @@ use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Reads, Scenario};
 use crate::store::Capability;
 use crate::syntax::Span;
-use crate::testbed::{Injection, Processes, Testbed};
+use crate::testbed::{Injection, Processes, Service, Testbed};
 
 /// `T` is the median of so many failovers.
 pub(crate) const FAILOVERS: usize = 3;
@@ -59,26 +59,8 @@ pub(super) async fn measure(
     client: &Client,
     keys: &super::Keys,
 ) -> Result<Duration, Failure> {
-    let (scenario, service) = (run.scenario, testbed.service());
-    let (file, key) = (scenario.cluster.target.file(), keys.probe());
-    let clients = service.nodes.iter().map(|node| {
-        node_client(
-            scenario,
-            &service,
-            node,
-            service.target.clone(),
-            Reads::Linearizable,
-        )
-    });
-    let in_file = file.and_then(|file| file.recovery_time());
-    let mut writer = Writer {
-        clients: clients.collect::<Result<_, _>>()?,
-        key: key.to_owned(),
-        attempt_timeout: attempt_timeout(scenario),
-        limit: in_file.unwrap_or_default().max(FAILOVER_TIMEOUT),
-        attempts: JoinSet::new(),
-        shards: super::ShardProbes::of(scenario, &service, keys)?,
-    };
+    let (scenario, key) = (run.scenario, keys.probe());
+    let mut writer = Writer::new(scenario, &testbed.service(), keys)?;
     let tell = |what| (run.on_event)(RunEvent::Host { what });
     tell(format!(
         "measuring the failover time T: the leader fails up to {FAILOVERS} times"
@@ -222,6 +204,31 @@ struct Writer {
 }
 
 impl Writer {
+    fn new(scenario: &Scenario, service: &Service, keys: &super::Keys) -> Result<Writer, Failure> {
+        let connect = |node| {
+            node_client(
+                scenario,
+                service,
+                node,
+                service.target.clone(),
+                Reads::Linearizable,
+            )
+        };
+        let in_file = scenario
+            .cluster
+            .target
+            .file()
+            .and_then(|file| file.recovery_time());
+        Ok(Writer {
+            clients: service.nodes.iter().map(connect).collect::<Result<_, _>>()?,
+            key: keys.probe().to_owned(),
+            attempt_timeout: attempt_timeout(scenario),
+            limit: in_file.unwrap_or_default().max(FAILOVER_TIMEOUT),
+            attempts: JoinSet::new(),
+            shards: super::ShardProbes::of(scenario, service, keys)?,
+        })
+    }
+
     /// Waits until a new write is acknowledged, by each shard. Returns when that was; `None` after the limit.
     async fn serves(&mut self, except: Option<usize>) -> Option<Instant> {
         match &self.shards {

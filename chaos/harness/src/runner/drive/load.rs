@@ -154,11 +154,12 @@ impl Driver<'_> {
         faults
     }
 
-    /// Runs the load and injects the faults.
+    /// Runs the load and injects the faults. At its planned end, the load waits for `traffic`.
     pub(super) async fn run_load(
         &self,
         testbed: &mut Processes,
         prober: &mut Prober<NodeClients>,
+        traffic: impl Future<Output = ()> + Send,
     ) -> Result<(RunRecord, FinalReadInput), Failure> {
         let (scenario, seed) = (self.run.scenario, self.run.options.seed);
         let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
@@ -178,7 +179,7 @@ impl Driver<'_> {
             } else {
                 faults_over.notified().await;
             }
-            self.await_traffic().await;
+            traffic.await;
         };
         let end = async {
             let mut interrupt = self.run.interrupt.clone();

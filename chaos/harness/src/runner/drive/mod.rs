@@ -186,7 +186,8 @@ impl Driver<'_> {
         let mut transactions =
             TransactionClients::start(scenario, &self.service, &self.monitor, self.clock, seed);
         let mut prober = self.prober()?;
-        let (mut record, final_read_input) = self.run_load(testbed, &mut prober).await?;
+        let traffic = self.await_traffic(&locks, transactions.commit_counter());
+        let (mut record, final_read_input) = self.run_load(testbed, &mut prober, traffic).await?;
         record.locks = locks.finish().await;
         transactions.stop().await;
         if record.missed_wait().is_some() {

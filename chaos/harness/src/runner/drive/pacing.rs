@@ -9,11 +9,12 @@ use stores::store::Allows;
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
 use crate::fault::{Basis, Deadline, DeadlineEstimator, Pacer, PlannedFault, TRAFFIC_PATIENCE};
+use crate::locks::LockClients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Checks, Scenario};
 use crate::store::Assumption;
 use crate::syntax::Within;
-use crate::verdict::{CONVERGE_TIMEOUT, Deadlines};
+use crate::verdict::{COMMITS_MIN, CONVERGE_TIMEOUT, Deadlines, has_contention};
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
@@ -86,13 +87,20 @@ impl Driver<'_> {
             .await;
     }
 
-    /// At the end of the load, waits a little for the operations that a verdict needs. A greater `min_acknowledged` than the default is a
-    /// demand on the throughput, and is not waited for.
-    pub(super) async fn await_traffic(&self) {
-        let needed =
-            Checks::ACKNOWLEDGED_MIN.min(self.run.scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
+    /// At the end of the load, waits a little for the operations and observations that a verdict needs. A greater `min_acknowledged` than
+    /// the default is a demand on the throughput, and is not waited for.
+    pub(super) async fn await_traffic(&self, locks: &LockClients, commits: impl Fn() -> Option<usize>) {
+        let scenario = self.run.scenario;
+        let needed = Checks::ACKNOWLEDGED_MIN.min(scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
+        let has_enough = || {
+            self.acknowledged.load(Ordering::Relaxed) >= needed
+                && (!has_writes(scenario) || self.pacer.as_ref().is_none_or(Pacer::has_seen_writes))
+                && self.recorder.has_enough_observations(scenario)
+                && !locks.lack(has_contention)
+                && commits().is_none_or(|commits| commits >= COMMITS_MIN)
+        };
         let until = self.clock.now() + TRAFFIC_PATIENCE;
-        while self.acknowledged.load(Ordering::Relaxed) < needed && self.clock.now() < until {
+        while !has_enough() && self.clock.now() < until {
             tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
     }

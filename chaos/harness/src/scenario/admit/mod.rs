@@ -232,6 +232,15 @@ impl Scenario {
                 transactions.location(),
             );
         }
+        self.add_needs_of_faults(add);
+        needs
+    }
+
+    /// Calls `add` with the fields of each [`Need`] of the faults and the steps.
+    fn add_needs_of_faults(
+        &self,
+        mut add: impl FnMut(&[Capability], &'static str, Option<Target>, Option<syntax::Location>),
+    ) {
         if let Faults::RandomOf(kinds) = &self.faults {
             for kind in kinds {
                 add(kind.needs(), kind.name(), None, kind.location());
@@ -288,7 +297,6 @@ impl Scenario {
                 }
             }
         }
-        needs
     }
 
     /// The capabilities that the episodes and the background need.

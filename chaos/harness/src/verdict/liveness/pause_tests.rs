@@ -150,3 +150,17 @@ fn a_miss_of_the_probes_accuses_the_store_unless_something_explains_it() {
         CheckStatus::Inconclusive
     );
 }
+
+#[test]
+fn an_interrupted_run_has_missed_only_the_deadlines_that_ran_out_before_the_interrupt() {
+    let is_late = |second| {
+        let mut record = busy(&[], |f, _, at| fails_if(f == Function::Write && at >= 5));
+        (record.interrupted, record.interrupted_at) = (true, Some(second * SECOND));
+        let verdict = crate::verdict::tests::verdict(&scenario(""), &nodes(), &mut record).verdict;
+        verdict
+            .checks
+            .iter()
+            .any(|check| check.name == CheckName::RecoversWithin && check.status == CheckStatus::Liveness)
+    };
+    assert!(!is_late(6) && is_late(8));
+}

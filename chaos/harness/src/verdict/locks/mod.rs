@@ -107,6 +107,14 @@ impl<'a> Lock<'a> {
     }
 }
 
+/// Whether there were enough grants and refusals to judge the locks.
+pub(crate) fn has_contention(operations: &[LockOperation]) -> bool {
+    let kinds = [LockOperation::is_grant, LockOperation::is_refusal];
+    kinds
+        .iter()
+        .all(|is_counted| operations.iter().filter(|one| is_counted(one)).count() as u64 >= ANSWERS_MIN)
+}
+
 /// Why the answers of the store came too late to judge its locks, if they did.
 fn too_slow(record: &RunRecord, ttl: Nanos, grants: u64) -> Option<String> {
     let is_timely = |one: &&LockOperation| one.is_grant() && one.completed < one.invoked + ttl;
@@ -166,7 +174,7 @@ pub(super) fn judge(
     let (grants, refusals) = (count(LockOperation::is_grant), count(LockOperation::is_refusal));
     let answers = format!("{} and {}", plural(grants, "grant"), plural(refusals, "refusal"));
     let is_cut_short = record.halt.is_some() || record.interrupted;
-    let too_thin = (grants.min(refusals) < ANSWERS_MIN)
+    let too_thin = (!has_contention(&record.locks))
         .then(|| format!("too little contention for locks: {answers}; {ANSWERS_MIN} of each are needed"))
         .or_else(|| too_slow(record, ttl, grants));
     for (name, named) in scenario.checks.of_locks() {

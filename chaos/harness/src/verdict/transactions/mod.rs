@@ -21,7 +21,7 @@ use crate::scenario::{LostWrites, Scenario};
 use crate::transactions::{Transaction, events};
 
 /// With fewer commits, a run has not tested the transactions.
-const COMMITS_MIN: usize = 20;
+pub(crate) const COMMITS_MIN: usize = 20;
 
 /// What the checks need to know beside the transactions and the faults.
 #[derive(Clone, Copy)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
 
-use super::Ledger;
+use super::{Ended, Ledger};
 use crate::cli::scheduler::Doubt;
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
@@ -93,6 +93,24 @@ impl Ledger {
     pub(in crate::cli::hunt) fn offer_to_shrink(&mut self, find: usize) {
         self.left_to_shrink
             .extend((self.hunt.finds[find].outcome != Outcome::Pass).then_some(find));
+    }
+
+    /// Whether a find has this failure: on the real clock, unless the failure `is_on_fast_clock` itself.
+    pub(in crate::cli::hunt) fn knows(&self, symptom: &Symptom, is_on_fast_clock: bool) -> bool {
+        self.hunt.finds.iter().any(|find| {
+            find.outcome == symptom.outcome
+                && Some(&find.check) == symptom.checks.first()
+                && (is_on_fast_clock || !find.needs_fast_clock())
+        })
+    }
+
+    /// Takes the find of a run that was made to shrink or to confirm another. Like all those runs, it is not counted.
+    pub(in crate::cli::hunt) fn add_find_of_try(&mut self, run: &Ended<'_>) {
+        let Some(mut find) = run.find() else { return };
+        find.reason += " (in a try to reproduce another find)";
+        if let Some(find) = self.add_find(find) {
+            self.offer_to_shrink(find);
+        }
     }
 
     /// A name for a directory, which no other find has.
