@@ -17,14 +17,15 @@ use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 
 use crate::cluster::{Cluster, NodeNames, SharedPid};
 use crate::store::Observer;
-use crate::syntax::{Condition, Occurrence, Quantity};
+use crate::syntax::{Condition, Occurrence, Quantity, to_nanos};
 
 pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
-const POLLS_PER_FAILOVER: u32 = 20;
+const POLLS_PER_FAILOVER: u32 = 10;
+const FAILOVERS_PER_COMPARISON: u32 = 2;
 const SLOW_INTERVAL_MAX: Duration = Duration::from_millis(500);
 
 /// The time between two polls of a node that suffices for a store with this failover time.
@@ -46,9 +47,11 @@ pub struct Monitor {
     new_observers: Arc<Mutex<Observers>>,
     /// How many polls are left out after each one that is made.
     skipped_polls: Arc<AtomicU64>,
+    /// The states of the nodes are compared at most once in each period of this length, unless it is 0.
+    comparison_period: Arc<AtomicU64>,
 }
 
-/// Keeps the polling slow until it is dropped.
+/// Keeps the polls, or the comparisons of states, slow until it is dropped.
 pub(crate) struct SlowPolling(Arc<AtomicU64>);
 
 impl Drop for SlowPolling {
@@ -107,6 +110,7 @@ impl Monitor {
             load_shape: ShapeControl::default(),
             clock: None,
             skipped_polls: Arc::default(),
+            comparison_period: Arc::default(),
             new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),
         }
     }
@@ -118,6 +122,19 @@ impl Monitor {
             .round() as u64;
         self.skipped_polls.store(intervals - 1, Ordering::Relaxed);
         SlowPolling(Arc::clone(&self.skipped_polls))
+    }
+
+    /// Compares the states of real nodes by the pace of their store: for one digest, etcd reads all its data.
+    pub(crate) fn compare_slowly(&self, failover_time: Duration) -> SlowPolling {
+        let period = to_nanos(failover_time * FAILOVERS_PER_COMPARISON);
+        self.comparison_period.store(period, Ordering::Relaxed);
+        SlowPolling(Arc::clone(&self.comparison_period))
+    }
+
+    /// The index at which the states are compared `now`.
+    fn comparison(&self, now: Nanos) -> u64 {
+        let period = self.comparison_period.load(Ordering::Relaxed).max(1);
+        self.log.comparison(now - now % period)
     }
 
     /// Changes the shape of the run's load.
@@ -267,7 +284,7 @@ impl NodePoller {
             }
             let mut sample = self.poll().await;
             sample.time = clock.now();
-            let comparison = monitor.log.comparison(sample.time);
+            let comparison = monitor.comparison(sample.time);
             if sample.is_answer() && comparison != compared_at {
                 let digest = timeout(self.limit, self.observer.digest_at(comparison)).await;
                 sample.compared = digest.ok().flatten().map(|digest| (comparison, digest));
@@ -304,5 +321,24 @@ mod tests {
     async fn samples_of_a_node_that_nobody_polls_are_not_awaited_forever() {
         let monitor = Monitor::of(1, Box::new(|_| {}));
         assert!(timeout(2 * TWO_POLLS_TIMEOUT, monitor.sample_now()).await.is_ok());
+    }
+
+    #[test]
+    fn states_are_compared_once_in_two_failover_times_until_the_guard_is_dropped() {
+        let monitor = Monitor::of(1, Box::new(|_| {}));
+        // The node applies one entry a second.
+        let compared = |second| {
+            let now = to_nanos(Duration::from_secs(second));
+            let sample = NodeSample {
+                applied: second,
+                ..NodeSample::bare("n1", now, Role::Leader)
+            };
+            monitor.log.note(0, sample);
+            monitor.comparison(now)
+        };
+        let slow = monitor.compare_slowly(Duration::from_secs(2));
+        assert_eq!([4, 5, 7, 8, 9].map(compared), [4, 4, 4, 8, 8]);
+        drop(slow);
+        assert_eq!([10, 11].map(compared), [10, 11]);
     }
 }

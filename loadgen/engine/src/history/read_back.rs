@@ -19,6 +19,9 @@ use crate::workload::Workload;
 
 /// Keys that are read concurrently, through the cluster or at one node.
 const CONCURRENT_MAX: u64 = 16;
+/// With [`ReadBack::multiplex`], there is one concurrent read for so many keys, up to a limit.
+const KEYS_PER_MULTIPLEXED_READ: u64 = 64;
+const MULTIPLEXED_MAX: u64 = 128;
 /// Timeout of one read, after which the key is tried again.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two reads of the same key.
@@ -97,6 +100,13 @@ impl ReadBack {
         this.timeout = timeout.max(READ_TIMEOUT);
     }
 
+    /// For a store whose requests share connections: reads more keys at a time if there are many. Concurrent reads share system calls, and
+    /// in Raft a round of heartbeats. Call it before the first read.
+    pub fn multiplex(self: &mut Arc<Self>) {
+        let this = Arc::get_mut(self).expect("no read has begun");
+        this.concurrency = (this.keys / KEYS_PER_MULTIPLEXED_READ).clamp(CONCURRENT_MAX, MULTIPLEXED_MAX);
+    }
+
     /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
     /// so the time limit grows with the number of keys.
     pub async fn through_cluster(self: &Arc<Self>, deadline: Instant, idle_timeout: Duration) -> FinalReads {
@@ -169,12 +179,18 @@ impl ReadBack {
     ) -> (FinalReads, Vec<(String, Unread)>) {
         let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
         let mut readers = JoinSet::new();
+        // The nodes may share processors, so they share the reads beyond the usual number.
+        let share = self.concurrency / nodes.len().max(1) as u64;
+        let concurrency = self.concurrency.min(CONCURRENT_MAX).max(share);
         for node in nodes {
             let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
             let (key, value) = (key.to_owned(), value.to_owned());
             readers.spawn(async move {
                 let (reads, unread) = match node.clients_that_show(&key, &value).await {
-                    Ok(clients) => this.at_node(node.name.as_str().into(), &clients, answers).await,
+                    Ok(clients) => {
+                        this.at_node(node.name.as_str().into(), &clients, answers, concurrency)
+                            .await
+                    }
                     Err(unread) => (Vec::new(), Some(unread)),
                 };
                 (reads, unread.map(|unread| (node.name, unread)))
@@ -203,10 +219,11 @@ impl ReadBack {
         name: Arc<str>,
         clients: &ServedClients,
         answers: Arc<Vec<(u64, Event)>>,
+        concurrency: u64,
     ) -> (Vec<Read>, Option<Unread>) {
         let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let mut readers = JoinSet::new();
-        for _ in 0..self.keys.min(self.concurrency) {
+        for _ in 0..self.keys.min(concurrency) {
             let (this, clients, process) = (Arc::clone(&self), clients.clone(), self.new_process());
             let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
             let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));

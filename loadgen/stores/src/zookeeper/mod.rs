@@ -67,6 +67,8 @@ impl Inspector for ZookeeperInspector {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
             serving_since: None,
+            received: None,
+            digests: String::new(),
         })
     }
 

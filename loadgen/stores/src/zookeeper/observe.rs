@@ -5,22 +5,37 @@ use record::{NodeSample, Role};
 use super::four_letter_words;
 use crate::store::{Answer, Observer};
 
+/// A node computes a digest at each zxid that is a multiple of this.
+const DIGEST_INTERVAL: u64 = 128;
+
 /// Samples the role, the last change and the digest of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
     /// The node's zxid in the first sample after it began to serve, or after its epoch changed.
     pub(super) serving_since: Option<u64>,
+    /// The packets that it had received at the last sample. It counts them anew whenever it begins to serve.
+    pub(super) received: Option<u64>,
+    /// Its last answer to `hash`. That command costs the node a connection, a thread and up to 1,024 lines.
+    pub(super) digests: String,
 }
 
 impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             let before = self.serving_since.take();
-            let status = Status::read(&four_letter_words::ask(&self.address, "srvr").await.ok()?)?;
-            let since = before.filter(|since| since >> 32 == status.zxid >> 32);
+            let answer = four_letter_words::ask(&self.address, "srvr").await.ok()?;
+            let status = Status::read(&answer)?;
+            let received = field(&answer, "Received: ").and_then(|count| count.parse().ok());
+            let has_rejoined = received < std::mem::replace(&mut self.received, received);
+            let since = before.filter(|since| since >> 32 == status.zxid >> 32 && !has_rejoined);
+            let is_known = since.is_some() && status.has_no_digest_after(&self.digests);
             let since = *self.serving_since.insert(since.unwrap_or(status.zxid));
-            let digests = four_letter_words::ask(&self.address, "hash").await.ok()?;
-            Some(status.to_sample(&digests, since))
+            if !is_known {
+                // The old answer must not outlast a failure of this command: the node may have restarted.
+                self.digests.clear();
+                self.digests = four_letter_words::ask(&self.address, "hash").await.ok()?;
+            }
+            Some(status.to_sample(&self.digests, since))
         })
     }
 }
@@ -37,11 +52,16 @@ pub(super) struct Status {
 impl Status {
     /// Reads the answer to `srvr`; `None` if the node looks for a leader.
     pub(super) fn read(answer: &str) -> Option<Status> {
-        let field = |name: &str| answer.lines().find_map(|line| line.strip_prefix(name));
         Some(Status {
-            leads: matches!(field("Mode: ")?, "leader" | "standalone"),
-            zxid: u64::from_str_radix(field("Zxid: 0x")?, 16).ok()?,
+            leads: matches!(field(answer, "Mode: ")?, "leader" | "standalone"),
+            zxid: u64::from_str_radix(field(answer, "Zxid: 0x")?, 16).ok()?,
         })
+    }
+
+    /// Whether an earlier answer to `hash` has all digests before the node's last change.
+    fn has_no_digest_after(self, digests: &str) -> bool {
+        let newest = newest_first(digests).next();
+        newest.is_some_and(|(zxid, _)| (zxid..=zxid + DIGEST_INTERVAL).contains(&self.zxid))
     }
 
     /// `digests` is the answer to `hash`: the latest digests, each after the zxid of its change. The newest one before the last change
@@ -51,19 +71,28 @@ impl Status {
     /// Digests up to `serving_since` do not count. The node may have computed them while it replayed changes onto a fuzzy snapshot, which
     /// already contains some of the later ones.
     fn to_sample(self, digests: &str, serving_since: u64) -> NodeSample {
-        let digest = digests.lines().rev().find_map(|line| {
-            let (zxid, digest) = line.split_once(": ")?;
-            let zxid = u64::from_str_radix(zxid, 16).ok()?;
-            (serving_since < zxid && zxid < self.zxid).then(|| digest.to_owned())
-        });
+        let digest = newest_first(digests).find(|(zxid, _)| serving_since < *zxid && *zxid < self.zxid);
         NodeSample {
             term: self.zxid >> 32,
             commit: self.zxid,
             applied: self.zxid,
-            digest,
+            digest: digest.map(|(_, digest)| digest.to_owned()),
             ..NodeSample::bare("", 0, if self.leads { Role::Leader } else { Role::Follower })
         }
     }
+}
+
+/// The rest of the line that begins with `name`.
+fn field<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
+    answer.lines().find_map(|line| line.strip_prefix(name))
+}
+
+/// The zxids and digests in an answer to `hash`.
+fn newest_first(digests: &str) -> impl Iterator<Item = (u64, &str)> {
+    digests.lines().rev().filter_map(|line| {
+        let (zxid, digest) = line.split_once(": ")?;
+        Some((u64::from_str_radix(zxid, 16).ok()?, digest))
+    })
 }
 
 /// Whether one node leads, and the others have all its changes.
@@ -116,5 +145,19 @@ mod tests {
         assert!(!agree(&[follower, follower]) && !agree(&[leader, leader]));
         let new = node(true, 0x3_0000_0000);
         assert!(agree(&[new, follower, follower]));
+    }
+
+    #[test]
+    fn an_answer_to_hash_serves_until_a_new_one_would_give_another_sample() {
+        let (old, new) = ("80: 51\n100: 62\n", "80: 51\n100: 62\n180: 73\n");
+        for status in (0x100..0x200).map(|zxid| node(false, zxid)) {
+            let is_same = status.to_sample(old, 0).digest == status.to_sample(new, 0).digest;
+            assert_eq!(status.has_no_digest_after(old), is_same, "{status:?}");
+        }
+        assert!(
+            !node(false, 0xff).has_no_digest_after(old),
+            "the node has gone back"
+        );
+        assert!(!node(false, 0x10).has_no_digest_after(""));
     }
 }

@@ -221,6 +221,9 @@ impl Driver<'_> {
             };
             testbed.tend_damaged_nodes_until(end).await;
         };
+        // A digest costs the reference store nothing.
+        let compares_slowly = !scenario.episodes.is_empty() && scenario.cluster.target.file().is_some();
+        let _slow = compares_slowly.then(|| self.monitor.compare_slowly(scenario.failover_time_or_nominal()));
         let (load, ()) = tokio::join!(load, inject_faults);
         // Paused nodes stay as they are, but an external cluster keeps running.
         if self.online.halt().is_none() || self.run.is_external() {

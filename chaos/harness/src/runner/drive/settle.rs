@@ -84,10 +84,7 @@ impl Driver<'_> {
             self.clock,
             process,
         );
-        if self.is_slow {
-            let scenario = self.run.scenario;
-            keys.limit(scenario.total_clients().into(), scenario.workload.timeout.0);
-        }
+        self.set_concurrency(&mut keys);
         let reads = keys
             .through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT)
             .await;
@@ -125,6 +122,17 @@ impl Driver<'_> {
             record.node_reads.unread = unread.into_iter().map(|(node, why)| (node, why.into())).collect();
         }
         Ok(())
+    }
+
+    /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.
+    fn set_concurrency(&self, keys: &mut Arc<ReadBack>) {
+        let scenario = self.run.scenario;
+        let has_grpc = !scenario.cluster.target.has_user_file() && self.service.target.codec(None).is_none();
+        if self.is_slow {
+            keys.limit(scenario.total_clients().into(), scenario.workload.timeout.0);
+        } else if has_grpc && !self.run.is_external() {
+            keys.multiplex();
+        }
     }
 
     /// What is left of the time in which the nodes are to agree on a leader. It counts from the last healing, like the deadline.
