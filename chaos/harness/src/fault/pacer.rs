@@ -63,9 +63,12 @@ pub(super) struct Step<'a> {
 }
 
 impl State {
+    fn has_writes_since(&self, since: Nanos) -> bool {
+        self.acknowledged.len() == RECOVERY_WRITES && self.acknowledged.iter().all(|start| *start >= since)
+    }
+
     fn has_recovered(&self) -> bool {
-        self.acknowledged.len() == RECOVERY_WRITES
-            && self.acknowledged.iter().all(|start| *start >= self.last_step)
+        self.has_writes_since(self.last_step)
     }
 
     fn is_late(&self, now: Nanos) -> bool {
@@ -144,7 +147,7 @@ impl Pacer {
 
     /// Whether the store has acknowledged as many writes as a run without faults needs.
     pub(crate) fn has_seen_writes(&self) -> bool {
-        self.lock().acknowledged.len() == RECOVERY_WRITES
+        self.lock().has_writes_since(0)
     }
 
     /// By how much the schedule is late.

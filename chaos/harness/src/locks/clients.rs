@@ -72,9 +72,9 @@ impl LockClients {
         clients
     }
 
-    /// Whether there are clients, and their operations so far are not `enough`.
-    pub(crate) fn lack(&self, enough: fn(&[LockOperation]) -> bool) -> bool {
-        !self.tasks.is_empty() && !enough(&self.log.operations())
+    /// Lends the operations so far.
+    pub(crate) fn with_operations<T>(&self, read: impl FnOnce(&[LockOperation]) -> T) -> T {
+        read(&self.log.operations())
     }
 
     /// Stops the clients, and returns their operations in order of invocation.

@@ -12,8 +12,6 @@ use super::failure::Failure;
 use super::online::OnlineChecker;
 use crate::clients::EventSink;
 use crate::cluster::{ClusterError, NodeNames};
-use crate::scenario::Scenario;
-use crate::verdict;
 
 /// Writes events and observations to disk as they arrive, and keeps them in memory for the checkers. Clones share
 /// their state.
@@ -68,8 +66,9 @@ impl Recorder {
         Ok(())
     }
 
-    pub(super) fn has_enough_observations(&self, scenario: &Scenario) -> bool {
-        verdict::has_enough_observations(scenario, &self.lock().observations)
+    /// Lends the observations so far.
+    pub(super) fn with_observations<T>(&self, read: impl FnOnce(&[Observation]) -> T) -> T {
+        read(&self.lock().observations)
     }
 
     pub(super) fn take_answers(&self) -> Vec<Answer> {

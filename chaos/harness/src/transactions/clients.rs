@@ -118,18 +118,20 @@ impl TransactionClients {
         all.unwrap_or_default()
     }
 
-    /// Gives the number of commits so far, if the scenario has transactions.
-    pub(crate) fn commit_counter(&self) -> impl Fn() -> Option<usize> + use<> {
-        let shared = self.reader.as_ref().map(|reader| Arc::clone(&reader.shared));
-        move || {
-            let shared = shared.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner);
-            Some(
-                shared
-                    .transactions
-                    .iter()
-                    .filter_map(Transaction::committed)
-                    .count(),
-            )
+    pub(crate) fn log(&self) -> TransactionLog {
+        TransactionLog(self.reader.as_ref().map(|reader| Arc::clone(&reader.shared)))
+    }
+}
+
+/// What running clients have done. Unlike them, it can be shared between threads.
+pub(crate) struct TransactionLog(Option<Arc<Mutex<Shared>>>);
+
+impl TransactionLog {
+    /// Lends the transactions so far.
+    pub(crate) fn with_transactions<T>(&self, read: impl FnOnce(&[Transaction]) -> T) -> T {
+        match &self.0 {
+            Some(shared) => read(&shared.lock().unwrap_or_else(PoisonError::into_inner).transactions),
+            None => read(&[]),
         }
     }
 }

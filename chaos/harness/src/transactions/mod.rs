@@ -6,7 +6,7 @@ mod generator;
 use record::transaction::TransactionEvent;
 use record::{EventKind, Nanos, RecordError, RunFolder};
 
-pub(crate) use clients::TransactionClients;
+pub(crate) use clients::{TransactionClients, TransactionLog};
 
 /// One transaction of a run.
 #[derive(Debug, Clone, PartialEq)]

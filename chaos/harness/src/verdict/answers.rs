@@ -123,23 +123,13 @@ fn first_excused_loss(context: CheckContext<'_>) -> Option<Nanos> {
 
 #[cfg(test)]
 mod tests {
-    use record::ScanAnswer;
-
     use super::*;
+    use crate::verdict::tests::scans;
 
     #[test]
     fn a_service_without_a_judged_answer_is_listed_as_skipped() {
-        let scan = Observation::Scan(ScanAnswer {
-            begun: 1,
-            time: 2,
-            node: "n1".to_owned(),
-            start: String::new(),
-            end: None,
-            index: 1,
-            entries: Vec::new(),
-        });
         let answers = Answers {
-            observations: &[scan.clone(), scan],
+            observations: &scans(2),
             answers: &[],
             final_reads_from: None,
         };

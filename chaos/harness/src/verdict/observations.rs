@@ -78,26 +78,14 @@ fn shortfalls(scenario: &Scenario, observations: &[Observation]) -> Vec<Check> {
 
 #[cfg(test)]
 mod tests {
-    use record::{ScanAnswer, StampReply, StampedAnswer};
+    use record::{StampReply, StampedAnswer};
 
     use super::*;
+    use crate::verdict::tests::scans;
 
     fn scenario(workload: &str) -> Scenario {
         let text = format!("name: test\nduration: 30s\nworkload: {{ {workload} }}");
         Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
-    }
-
-    fn scans(count: usize) -> Vec<Observation> {
-        let scan = Observation::Scan(ScanAnswer {
-            begun: 1,
-            time: 2,
-            node: "n1".to_owned(),
-            start: String::new(),
-            end: None,
-            index: 1,
-            entries: Vec::new(),
-        });
-        vec![scan; count]
     }
 
     #[test]

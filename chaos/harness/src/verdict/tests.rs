@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{CheckStatus, Outcome, Role};
+use record::{CheckStatus, Observation, Outcome, Role, ScanAnswer};
 
 use super::nodes::{crash_check, damage_noticed};
 use super::*;
@@ -30,6 +30,20 @@ pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
 pub(super) fn verdict(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Judgement {
     record.nodes = nodes.to_vec();
     judge(scenario, record, &CheckOptions::default())
+}
+
+/// So many answered scans, without keys.
+pub(super) fn scans(count: usize) -> Vec<Observation> {
+    let scan = Observation::Scan(ScanAnswer {
+        begun: 1,
+        time: 2,
+        node: "n1".to_owned(),
+        start: String::new(),
+        end: None,
+        index: 1,
+        entries: Vec::new(),
+    });
+    vec![scan; count]
 }
 
 /// Somebody else kills n2.

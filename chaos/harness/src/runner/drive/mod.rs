@@ -186,7 +186,7 @@ impl Driver<'_> {
         let mut transactions =
             TransactionClients::start(scenario, &self.service, &self.monitor, self.clock, seed);
         let mut prober = self.prober()?;
-        let traffic = self.await_traffic(&locks, transactions.commit_counter());
+        let traffic = self.await_traffic(&locks, transactions.log());
         let (mut record, final_read_input) = self.run_load(testbed, &mut prober, traffic).await?;
         record.locks = locks.finish().await;
         transactions.stop().await;

@@ -14,7 +14,10 @@ use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Checks, Scenario};
 use crate::store::Assumption;
 use crate::syntax::Within;
-use crate::verdict::{COMMITS_MIN, CONVERGE_TIMEOUT, Deadlines, has_contention};
+use crate::transactions::TransactionLog;
+use crate::verdict::{
+    CONVERGE_TIMEOUT, Deadlines, has_enough_commits, has_enough_lock_operations, has_enough_observations,
+};
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
@@ -89,15 +92,17 @@ impl Driver<'_> {
 
     /// At the end of the load, waits a little for the operations and observations that a verdict needs. A greater `min_acknowledged` than
     /// the default is a demand on the throughput, and is not waited for.
-    pub(super) async fn await_traffic(&self, locks: &LockClients, commits: impl Fn() -> Option<usize>) {
+    pub(super) async fn await_traffic(&self, locks: &LockClients, transactions: TransactionLog) {
         let scenario = self.run.scenario;
         let needed = Checks::ACKNOWLEDGED_MIN.min(scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
         let has_enough = || {
             self.acknowledged.load(Ordering::Relaxed) >= needed
                 && (!has_writes(scenario) || self.pacer.as_ref().is_none_or(Pacer::has_seen_writes))
-                && self.recorder.has_enough_observations(scenario)
-                && !locks.lack(has_contention)
-                && commits().is_none_or(|commits| commits >= COMMITS_MIN)
+                && self
+                    .recorder
+                    .with_observations(|all| has_enough_observations(scenario, all))
+                && locks.with_operations(|all| has_enough_lock_operations(scenario, all))
+                && transactions.with_transactions(|all| has_enough_commits(scenario, all))
         };
         let until = self.clock.now() + TRAFFIC_PATIENCE;
         while !has_enough() && self.clock.now() < until {

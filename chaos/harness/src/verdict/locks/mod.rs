@@ -107,8 +107,17 @@ impl<'a> Lock<'a> {
     }
 }
 
+/// Whether no check would be inconclusive for lack of grants, of refusals, or of an abandoned lock that has expired.
+pub(crate) fn has_enough_lock_operations(scenario: &Scenario, operations: &[LockOperation]) -> bool {
+    let is_off = scenario.checks.lock_expiry.is_some_and(|check| !check.value);
+    let has_expiry = || Lock::all(operations).iter().any(|lock| lock.expiries() > 0);
+    scenario.locks().is_none_or(|(workload, _)| {
+        has_contention(operations) && (workload.abandon.0 == 0 || is_off || has_expiry())
+    })
+}
+
 /// Whether there were enough grants and refusals to judge the locks.
-pub(crate) fn has_contention(operations: &[LockOperation]) -> bool {
+fn has_contention(operations: &[LockOperation]) -> bool {
     let kinds = [LockOperation::is_grant, LockOperation::is_refusal];
     kinds
         .iter()

@@ -384,3 +384,15 @@ fn grants_that_arrive_after_their_ttl_and_a_lock_that_is_never_free_again_prove_
         &[("1 grant a; 2 unknown b; 2.5 held a; 59 held b", Inconclusive)],
     );
 }
+
+#[test]
+fn a_run_waits_for_contention_and_for_an_expiry() {
+    let suffices = |releases: u32, tail: &str| {
+        let round = |at| format!("{at} grant o{at}; {at}.2 held o{at}; {at}.4 release o{at};");
+        let history = String::from_iter((0..releases).map(round)) + tail;
+        let operations = Vec::from_iter(history.split_terminator(';').map(operation));
+        has_enough_lock_operations(&Run::of("etcd", "").scenario, &operations)
+    };
+    assert!(suffices(5, "6 grant a; 9 grant b"));
+    assert!(!suffices(5, "6 grant a") && !suffices(4, "6 grant a; 9 grant b"));
+}

@@ -21,7 +21,13 @@ use crate::scenario::{LostWrites, Scenario};
 use crate::transactions::{Transaction, events};
 
 /// With fewer commits, a run has not tested the transactions.
-pub(crate) const COMMITS_MIN: usize = 20;
+const COMMITS_MIN: usize = 20;
+
+/// Whether no check would be inconclusive for lack of commits.
+pub(crate) fn has_enough_commits(scenario: &Scenario, transactions: &[Transaction]) -> bool {
+    scenario.workload.transactions.is_none()
+        || transactions.iter().filter_map(Transaction::committed).count() >= COMMITS_MIN
+}
 
 /// What the checks need to know beside the transactions and the faults.
 #[derive(Clone, Copy)]
