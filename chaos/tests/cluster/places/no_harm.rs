@@ -206,7 +206,7 @@ fn a_copy_that_another_user_has_put_on_a_host_is_never_run() {
         .run(ALL, &scratch, &[&scenario(&scratch, short)])
         .output()
         .unwrap();
-    assert!(scratch.verdict().outcome < Outcome::Error, "{output:?}");
+    assert_eq!(scratch.verdict().outcome, Outcome::Pass, "{output:?}");
     lab.on("h2", &format!("test ! -e /root/ran && test -O {copy}"));
 }
 

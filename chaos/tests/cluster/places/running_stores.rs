@@ -37,10 +37,11 @@ fn every_store_survives_faults_as_an_external_cluster() {
                 .output()
                 .unwrap();
             let printed = format!("{store}: {}{}", text(&output.stdout), text(&output.stderr));
-            if output.status.success() {
-                Ok(printed)
-            } else {
-                Err(printed)
+            match output.status.code() {
+                Some(0) => Ok(printed),
+                // The run was refused before its load, since the cluster does not serve yet.
+                Some(5) if !scratch.out().join("history.jsonl").exists() => Err(printed),
+                _ => panic!("{printed}"),
             }
         };
         let serves = || testkit::eventually("the cluster to serve", || run("duration: 5s\nfaults: []\n"));

@@ -105,7 +105,11 @@ fn tarantool_diverges_with_several_masters_and_is_linearizable_with_one() {
     let (several, one) = (Scratch::new(), Scratch::new());
     let printed = run_tarantool(&several, "anomaly.yaml");
     assert!(printed.contains("https://www.tarantool.io/"), "{printed}");
-    assert_ne!(several.status_of("converges"), CheckStatus::Pass, "{printed}");
+    assert_eq!(
+        several.status_of("converges"),
+        CheckStatus::NotPromised,
+        "{printed}"
+    );
     let printed = run_tarantool(&one, "cure.yaml");
     for check in ["linearizable", "faults_effective"] {
         assert_eq!(one.status_of(check), CheckStatus::Pass, "{check}: {printed}");
