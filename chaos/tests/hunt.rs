@@ -156,6 +156,51 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     assert!(read("job.md").starts_with("### hunt in raft, shard 1/2: violation"));
 }
 
+#[test]
+fn another_violation_that_a_search_has_kept_becomes_a_find() {
+    let scratch = Scratch::new();
+    let out = scratch.out();
+    let hunt = || {
+        let mut hunt = chaos(&[
+            "hunt",
+            "--engine",
+            "sim",
+            "--seed",
+            "1",
+            "--jobs",
+            "1",
+            "--fail-fast",
+        ]);
+        hunt.args(["--shrink-for", "2s", "--resume", "--out"]).arg(&out);
+        printed(&hunt.env("WHITEWATER_MUTANT", "M37").output().unwrap(), 1);
+        record(&out)
+    };
+    // As if the hunt was killed while it shrank a find of another check, after a try with this violation.
+    let mut killed = hunt();
+    let find = killed["finds"][0].clone();
+    let [run, check] = ["folder", "check"].map(|field| find[field].as_str().unwrap());
+    let kept = out.join(run.replace("runs", "shrunk") + "-integrity/other-violations");
+    fs::create_dir_all(&kept).unwrap();
+    assert!(
+        Command::new("cp")
+            .arg("-r")
+            .args([out.join(run), kept.join(check)])
+            .status()
+            .unwrap()
+            .success()
+    );
+    killed["finds"][0]["check"] = "integrity".into();
+    killed["checkpoint"]["to_shrink"] = [run].into();
+    killed["checkpoint"]["shrinking"] = 0.into();
+    fs::write(out.join("hunt.json"), killed.to_string()).unwrap();
+
+    let (resumed, folder) = (hunt(), format!("{run}-{check}"));
+    assert_eq!(resumed["finds"][1]["check"], check);
+    assert_eq!(resumed["finds"][1]["folder"], folder);
+    assert!(out.join(folder).join("report.html").is_file() && !kept.exists());
+    assert_eq!(resumed["outcomes"], killed["outcomes"], "a try is not counted");
+}
+
 /// The seed, the outcome and the number of operations of each run.
 fn runs_of(hunt: &Value) -> Vec<[&Value; 3]> {
     let runs = hunt["runs"].as_array().unwrap().iter();
@@ -195,7 +240,9 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     }
     for out in [&stopped, &whole] {
         let output = hunt(out).output().unwrap();
-        assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
+        // So short a hunt need not reach all situations, but each of its runs has to pass.
+        let hunt = record(out);
+        assert!(runs_of(&hunt).iter().all(|run| run[1] == "pass"), "{output:?}");
     }
     let (stopped, whole) = (record(&stopped), record(&whole));
     assert_eq!(

@@ -144,7 +144,7 @@ fn find(number: usize, find: &Find, links: &Links<'_>) -> Markup {
             dt { "Seen" } dd { (view::frequency(find)) ": " (links.run(&find.folder, "the run, with its proof")) }
             @if let Some(text) = view::clock(find) {
                 dt { "Clock" }
-                dd { (with_code(&text)) @if let Some(run) = find.on_real_clock() { ": " (links.run(run, "that run")) } }
+                dd { (with_code(&text)) @if let Some(run) = find.on_real_clock().or(find.beside_others()) { ": " (links.run(run, "that run")) } }
             }
             @if let Some(text) = view::reproduction(find) { dt { "Scenario" } dd { (with_code(&text)) } }
             @if let Reproduction::Shrunk(shrunk) = &find.reproduction {

@@ -296,6 +296,7 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
         };
         if let Some(fast) = &mut find.fast_clock {
             fast.on_real_clock = best.on_real_clock().map(|run| part.keep(run, folders));
+            fast.beside_others = best.beside_others().map(|run| part.keep(run, folders));
         }
         if let Reproduction::Shrunk(shrunk) = &mut find.reproduction {
             if let Some((folder, _)) = shrunk.scenario.rsplit_once('/') {

@@ -109,6 +109,7 @@ pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
         clock(find).map(|text| {
             let run = find
                 .on_real_clock()
+                .or(find.beside_others())
                 .map(|run| format!(": {}", folder.join(run).join(record::REPORT_FILE).display()));
             ("clock", text + &run.unwrap_or_default())
         }),
@@ -152,6 +153,9 @@ pub(crate) fn clock(find: &Find) -> Option<String> {
     let fast = find.fast_clock.as_ref()?;
     let real = match (&fast.on_real_clock, fast.tries) {
         (Some(_), _) => "it shows on the real clock too".to_owned(),
+        (None, _) if fast.beside_others.is_some() => {
+            "on the real clock it showed beside other clusters, and no run alone has confirmed it".to_owned()
+        }
         (None, 0) => "no run has decided it on the real clock; `--clock-rate 1` hunts on that".to_owned(),
         (None, tries) => format!(
             "it did not show in {} on the real clock",
@@ -289,27 +293,9 @@ pub(crate) fn never_hit(rows: &[CellRow<'_>]) -> Vec<String> {
     never.map(|same| same[0].to_string()).collect()
 }
 
-/// A hunt with a find of each kind, and a situation of each kind.
+/// A violation that is shrunk, and an allowed anomaly.
 #[cfg(test)]
-pub(crate) fn example() -> Hunt {
-    use record::{HuntCounts, Shrunk, SituationCount};
-
-    let situation = |name: &str, count, unreachable: Option<&str>| SituationCount {
-        name: name.to_owned(),
-        about: format!("the {name} one"),
-        count,
-        runs: count.min(1),
-        unreachable: unreachable.map(str::to_owned),
-    };
-    let cell = |role, count| {
-        let cell = record::Cell {
-            fault: "kill".to_owned(),
-            role,
-            nodes: 3,
-            in_force: None,
-        };
-        (cell, count)
-    };
+fn example_finds() -> Vec<Find> {
     let find = Find {
         outcome: Outcome::Violation,
         check: "linearizable".into(),
@@ -321,7 +307,7 @@ pub(crate) fn example() -> Hunt {
         avoidable_wait: None,
         fast_clock: None,
         shards: Vec::new(),
-        reproduction: Reproduction::Shrunk(Shrunk {
+        reproduction: Reproduction::Shrunk(record::Shrunk {
             scenario: "finds/1/scenario.yaml".into(),
             size: "1 episode with 2 steps".into(),
             steps: vec!["pause old for 2T".into()],
@@ -346,6 +332,30 @@ pub(crate) fn example() -> Hunt {
         },
         ..find.clone()
     };
+    vec![find, allowed]
+}
+
+/// A hunt with a find of each kind, and a situation of each kind.
+#[cfg(test)]
+pub(crate) fn example() -> Hunt {
+    use record::{HuntCounts, SituationCount};
+
+    let situation = |name: &str, count, unreachable: Option<&str>| SituationCount {
+        name: name.to_owned(),
+        about: format!("the {name} one"),
+        count,
+        runs: count.min(1),
+        unreachable: unreachable.map(str::to_owned),
+    };
+    let cell = |role, count| {
+        let cell = record::Cell {
+            fault: "kill".to_owned(),
+            role,
+            nodes: 3,
+            in_force: None,
+        };
+        (cell, count)
+    };
     Hunt {
         started_at: "2026-01-02T03:04:05Z".into(),
         command: ["chaos", "hunt"].map(String::from).into(),
@@ -359,7 +369,7 @@ pub(crate) fn example() -> Hunt {
         end: HuntEnd::Time,
         outcome: Outcome::Violation,
         reason: "1 find in 3 runs\n1 run was inconclusive".into(),
-        finds: vec![find, allowed],
+        finds: example_finds(),
         counts: HuntCounts {
             outcomes: [(Outcome::Pass, 1), (Outcome::Violation, 2)].into(),
             episodes: 40,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use record::{NotShrunk, Outcome, Reproduction, Shrunk};
+use record::{Episodes, NotShrunk, Outcome, Reproduction, Shrunk};
 
 use super::Hunter;
 use super::directory::{RUNS, SHRUNK};
@@ -27,6 +27,22 @@ const TRIES_ON_REAL_CLOCK: u32 = 3;
 /// The tries of a find on the real clock get an eighth of the hunt, or at least this time.
 const REAL_CLOCK_TIME_MIN: Duration = Duration::from_secs(300);
 const REAL_CLOCK_DIVISOR: u32 = 8;
+/// The last episodes before an outage that a repetition has. Every other one may be an aimed power cut.
+const LAST_EPISODES: usize = 4;
+
+/// Those of the `planned` episodes with which a run is repeated. A wait that runs out ends the episodes, so the last ones are the likely
+/// cause, and run twice. Any other deadline may have been missed in any episode.
+fn episodes_to_repeat<E: Clone>(planned: &[E], ran: &Episodes) -> Vec<E> {
+    if ran.runs.len() <= 2 * LAST_EPISODES || ran.waits.iter().all(|wait| wait.has_ended) {
+        let count = ran.runs.last().map_or(1, |last| last.index + 1);
+        return planned.iter().take(count).cloned().collect();
+    }
+    let last = &ran.runs[ran.runs.len() - LAST_EPISODES..];
+    last.iter()
+        .chain(last)
+        .filter_map(|run| planned.get(run.index).cloned())
+        .collect()
+}
 
 /// A deadline below the wait that has run out in a run, and well above each recovery that the store has made there.
 fn shorter_deadline(run: &RecordedRun) -> Option<Span> {
@@ -81,10 +97,8 @@ impl Hunter<'_> {
         if *self.stop.borrow() {
             return Ok(());
         }
-        let (mut scenario, ran) = (first.scenario.scenario, first.folder.read_episodes()?.runs);
-        scenario
-            .episodes
-            .truncate(ran.last().map_or(1, |last| last.index + 1));
+        let (mut scenario, ran) = (first.scenario.scenario, first.folder.read_episodes()?);
+        scenario.episodes = episodes_to_repeat(&scenario.episodes, &ran);
         let load = first
             .folder
             .read_manifest()?
@@ -126,14 +140,21 @@ impl Hunter<'_> {
         if !self.ledger().find(find).needs_fast_clock() {
             return Ok(());
         }
-        let folder = self
-            .folder
-            .path()
-            .join(format!("{SHRUNK}/{}-real-clock", self.ledger().name_of(find)));
+        let name = format!("{SHRUNK}/{}-real-clock", self.ledger().name_of(find));
+        let folder = self.folder.path().join(&name);
         let is_missed_deadline = self.ledger().find(find).standing() < Outcome::Liveness;
         let has_company = slot.begin_run().has_company;
-        let (mut tries, mut failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
-        if failed.is_some() && is_missed_deadline && has_company.load(Ordering::Relaxed) {
+        let (mut tries, mut failed) = (0, None);
+        // A resumed hunt may have made these tries already.
+        if self.ledger().find(find).beside_others().is_none() {
+            (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
+        }
+        if let Some(first) = failed.take_if(|_| is_missed_deadline && has_company.load(Ordering::Relaxed)) {
+            self.ledger()
+                .note_miss_beside_others(find, self.within_hunt(&first));
+        }
+        if self.ledger().find(find).beside_others().is_some() {
+            let folder = self.folder.path().join(name + "-alone");
             slot.be_alone().await;
             slot.begin_run();
             (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
@@ -319,5 +340,41 @@ impl Hunter<'_> {
             0 => NotShrunk::RunTooLong,
         };
         Reproduction::NotTried { why }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use record::{EpisodeRun, ServiceWait};
+
+    use super::*;
+
+    #[test]
+    fn only_a_long_run_that_ends_in_an_outage_is_repeated_by_its_last_episodes() {
+        let repeated = |indexes: &[usize], has_ended| {
+            let ran = Episodes {
+                runs: Vec::from_iter(indexes.iter().map(|&index| EpisodeRun {
+                    index,
+                    name: String::new(),
+                    began: 0,
+                    ended: None,
+                    roles: [].into(),
+                    steps: Vec::new(),
+                    load: None,
+                })),
+                waits: vec![ServiceWait {
+                    from: 1,
+                    until: 2,
+                    has_ended,
+                    not_serving: Vec::new(),
+                }],
+                ..Episodes::default()
+            };
+            episodes_to_repeat(&Vec::from_iter(0..20), &ran)
+        };
+        let long = [0, 1, 2, 3, 4, 5, 6, 7, 9];
+        assert_eq!(repeated(&long, false), [5, 6, 7, 9].repeat(2));
+        assert_eq!(repeated(&long, true), Vec::from_iter(0..10));
+        assert_eq!(repeated(&long[..3], false), [0, 1, 2]);
     }
 }

@@ -135,7 +135,9 @@ impl Hunter<'_> {
         };
         self.time_left().is_zero()
             || self.scheduler.is_draining()
-            || (phases.load.get().is_some_and(has_had_share) && self.time_for_load().is_some())
+            || (phases.load.get().is_some_and(has_had_share)
+                && self.time_for_load().is_some()
+                && !self.scheduler.is_closed())
     }
 
     /// Whether a run is to be interrupted. A repetition gets the time of the first load, even if the hunt is over.

@@ -157,8 +157,13 @@ impl Scheduler {
         self.state().waiting > 0
     }
 
+    /// Whether no further job will be called.
+    pub(super) fn is_closed(&self) -> bool {
+        self.state().is_closed
+    }
+
     async fn work(&self, job: &impl AsyncFn(&mut Slot<'_>) -> ControlFlow<()>) {
-        while !self.state().is_closed {
+        while !self.is_closed() {
             let Some(mut slot) = self.admit() else {
                 sleep(POLL_INTERVAL).await;
                 continue;

@@ -98,7 +98,7 @@ pub struct Checkpoint {
     pub to_shrink: Vec<String>,
     /// The time that the shrinking of the other finds took.
     pub shrinking: Nanos,
-    /// The time outside the load, and the failover time T, of the last run with a verdict about the store.
+    /// The time of a typical run without its load, and its failover time.
     pub pace: Option<(Nanos, Nanos)>,
 }
 
@@ -158,6 +158,9 @@ pub struct FastClockFind {
     pub tries: u32,
     /// The directory of a run that has shown it on the real clock: one of those, or another of the hunt.
     pub on_real_clock: Option<String>,
+    /// The directory of a try that has missed the deadline on the real clock, but beside other clusters. It decides nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub beside_others: Option<String>,
 }
 
 /// The result of shrinking a find.
@@ -318,7 +321,7 @@ impl Hunt {
         let finds = self
             .finds
             .iter()
-            .flat_map(|find| [Some(&find.folder), find.on_real_clock()]);
+            .flat_map(|find| [Some(&find.folder), find.on_real_clock(), find.beside_others()]);
         let runs = self.runs.iter().map(|run| run.folder.as_ref());
         shrunk.chain(finds).chain(runs).flatten().map(String::as_str)
     }
@@ -360,6 +363,11 @@ impl Find {
     /// The directory of a run that has shown the find on the real clock, if the first run had a fast one.
     pub fn on_real_clock(&self) -> Option<&String> {
         self.fast_clock.as_ref()?.on_real_clock.as_ref()
+    }
+
+    /// See [`FastClockFind::beside_others`].
+    pub fn beside_others(&self) -> Option<&String> {
+        self.fast_clock.as_ref()?.beside_others.as_ref()
     }
 
     /// Whether only runs on a fast clock have shown the find.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
 
-use super::{Ended, Ledger};
+use super::{Ended, Ledger, accuses};
 use crate::cli::scheduler::Doubt;
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
@@ -32,10 +32,7 @@ impl Ledger {
 
     /// Whether a find accuses the store.
     pub(in crate::cli::hunt) fn has_violation(&self) -> bool {
-        self.hunt
-            .finds
-            .iter()
-            .any(|find| find.standing() >= Outcome::Liveness)
+        self.hunt.finds.iter().any(accuses)
     }
 
     /// Whether the shrinking of a find has not come to its end.
@@ -97,11 +94,8 @@ impl Ledger {
 
     /// Whether a find has this failure: on the real clock, unless the failure `is_on_fast_clock` itself.
     pub(in crate::cli::hunt) fn knows(&self, symptom: &Symptom, is_on_fast_clock: bool) -> bool {
-        self.hunt.finds.iter().any(|find| {
-            find.outcome == symptom.outcome
-                && Some(&find.check) == symptom.checks.first()
-                && (is_on_fast_clock || !find.needs_fast_clock())
-        })
+        self.finds_with(symptom)
+            .any(|(_, find)| is_on_fast_clock || !find.needs_fast_clock())
     }
 
     /// Takes the find of a run that was made to shrink or to confirm another. Like all those runs, it is not counted.
@@ -119,15 +113,21 @@ impl Ledger {
         format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
     }
 
-    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
-    /// If there is no time, the find gets the reason, or keeps the result of a search that was cut short.
+    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds,
+    /// and three quarters if it may be due to a fast clock. If there is no time, the find gets the reason, or keeps the result of a search
+    /// that was cut short.
     pub(in crate::cli::hunt) fn begin_shrinking(
         &mut self,
         find: usize,
         left: Duration,
         is_last: bool,
     ) -> Option<Duration> {
-        let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
+        let parts = match (accuses(self.find(find)), is_last) {
+            (true, true) => 1,
+            (true, false) => 2,
+            (false, _) => 4,
+        };
+        let share = self.time_for_shrinking / parts;
         let obstacles = [
             (!self.may_shrink, NotShrunk::TurnedOff),
             (self.hunt.error.is_some(), NotShrunk::Error),
@@ -169,6 +169,13 @@ impl Ledger {
         if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
             fast.tries += tries;
             fast.on_real_clock = failed.or(fast.on_real_clock.take());
+        }
+    }
+
+    /// Takes the directory of a try of a find that has missed its deadline on the real clock, but beside other clusters.
+    pub(in crate::cli::hunt) fn note_miss_beside_others(&mut self, find: usize, run: Option<String>) {
+        if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
+            fast.beside_others = run;
         }
     }
 

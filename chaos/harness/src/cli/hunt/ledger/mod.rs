@@ -10,7 +10,7 @@ use std::time::Duration;
 use record::format::{count, plural};
 use record::{
     Cells, CheckName, CheckStatus, Checkpoint, FastClockFind, Find, Hunt, HuntCounts, HuntEnd, HuntRun,
-    HuntTimes, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
+    HuntTimes, Nanos, NotShrunk, Outcome, Reproduction, SituationCount, Verdict,
 };
 use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
@@ -26,6 +26,7 @@ use crate::verdict::Exploration;
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
 /// The shortest load that is worth a run, in multiples of `T`: the quiet phase and an episode.
 const LOAD_MIN: u32 = 8;
+const PACES_MAX: usize = 5;
 
 pub(super) struct Ledger {
     /// The record of the hunt. Its finds keep their places.
@@ -38,6 +39,8 @@ pub(super) struct Ledger {
     left_to_shrink: Vec<usize>,
     pub(super) crash_points: CrashPoints,
     pub(super) failover_times: FailoverTimes,
+    /// What [`Ledger::learn_pace`] has taken, the latest first.
+    paces: Vec<(Nanos, Nanos)>,
     errors_in_a_row: u32,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
@@ -105,6 +108,7 @@ impl Ledger {
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
             failover_times: FailoverTimes::default(),
+            paces: Vec::new(),
             errors_in_a_row: 0,
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             shrinking: 0,
@@ -139,6 +143,15 @@ impl Ledger {
             .filter(|load| *load >= Duration::from_nanos(failover_time) * LOAD_MIN)
     }
 
+    /// Takes the time of a run without its load, and its `T`. The median of the last runs counts, so that a slow one does not end the hunt.
+    fn learn_pace(&mut self, overhead: Nanos, failover_time: Nanos) {
+        self.paces.insert(0, (overhead, failover_time));
+        self.paces.truncate(PACES_MAX);
+        let mut paces = self.paces.clone();
+        paces.sort_by_key(|(overhead, failover_time)| overhead + failover_time * u64::from(LOAD_MIN));
+        self.checkpoint.pace = Some(paces[paces.len() / 2]);
+    }
+
     /// Takes the name and version that a run reports. Returns an error message if the store was replaced while the hunt was stopped.
     pub(super) fn name_store(&mut self, store: String) -> Result<(), String> {
         if self.hunt.counts.resumed > 0 && self.hunt.has_other_version_than(&store) {
@@ -166,14 +179,18 @@ impl Ledger {
         self.hunt.error.get_or_insert(error);
     }
 
-    /// The index of the first find with the outcome and the check of this symptom.
-    pub(super) fn find_like(&self, symptom: &Symptom) -> Option<usize> {
-        let mut finds = self.hunt.finds.iter();
-        finds.position(|find| {
-            symptom.is_violation()
-                && find.standing() == symptom.outcome
-                && Some(&find.check) == symptom.checks.first()
+    /// The finds with the outcome and the check of this symptom, with their indexes.
+    fn finds_with(&self, symptom: &Symptom) -> impl Iterator<Item = (usize, &Find)> {
+        let finds = self.hunt.finds.iter().enumerate();
+        finds.filter(|(_, find)| {
+            find.outcome == symptom.outcome && Some(&find.check) == symptom.checks.first()
         })
+    }
+
+    /// The index of the first find that accuses the store of this symptom.
+    pub(super) fn find_like(&self, symptom: &Symptom) -> Option<usize> {
+        self.finds_with(symptom)
+            .find_map(|(index, find)| accuses(find).then_some(index))
     }
 
     fn find_of(&self, run: &Ended<'_>) -> Option<Find> {
@@ -208,9 +225,8 @@ impl Ledger {
             Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(verdict.outcome)),
             Confirmation::NotNeeded | Confirmation::ByEarlierFind => {}
         }
-        if run.has_verdict() {
-            let overhead = run.times.starting + run.times.final_checks;
-            self.checkpoint.pace = exploration.failover_time.map(|time| (overhead, to_nanos(time)));
+        if let Some(time) = exploration.failover_time.filter(|_| run.has_verdict()) {
+            self.learn_pace(run.times.starting + run.times.final_checks, to_nanos(time));
         }
         // A simulated run has no times.
         let has_measured = run.scenario.failover_time.is_none() && run.times.starting > 0;
@@ -406,6 +422,11 @@ impl Ended<'_> {
             shards: Vec::new(),
         })
     }
+}
+
+/// Whether a find accuses the store. A deadline that was missed only on a fast clock does not.
+fn accuses(find: &Find) -> bool {
+    find.standing() >= Outcome::Liveness
 }
 
 pub(super) fn headline(verdict: &Verdict) -> String {

@@ -385,10 +385,34 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         expect(&ledger, on_fast_clock, "no run has decided it on the real clock");
         ledger.note_real_clock(0, 3, None);
         expect(&ledger, on_fast_clock, "did not show in 3 runs on the real clock");
+        ledger.note_miss_beside_others(0, Some("shrunk/beside".to_owned()));
+        expect(&ledger, on_fast_clock, "no run alone has confirmed it");
+        expect(&ledger, on_fast_clock, "shrunk/beside/report.html");
+        assert!(ledger.record(SECOND).paths().any(|path| path == "shrunk/beside"));
         assert_eq!(
             [(); 2].map(|()| add(&mut ledger, run, 0, true).is_kept),
             [true, false]
         );
         expect(&ledger, run.0, "shows on the real clock too");
     }
+}
+
+#[test]
+fn a_find_that_a_fast_clock_may_explain_leaves_most_of_the_time_for_shrinking_to_others() {
+    let budgets = [LIVENESS, VIOLATION].map(|run| {
+        let mut ledger = ledger();
+        add_run(&mut ledger, run, 0, true, Made::OnFastClock);
+        ledger.begin_shrinking(0, 100 * SECOND, false).unwrap()
+    });
+    assert_eq!(budgets, [10 * SECOND, 20 * SECOND]);
+}
+
+#[test]
+fn one_slow_run_does_not_end_a_hunt_early_but_a_slow_store_does() {
+    let mut ledger = ledger();
+    let fits = [5, 5, 300, 300].map(|overhead| {
+        ledger.learn_pace(to_nanos(overhead * SECOND), to_nanos(SECOND));
+        ledger.time_for_load(100 * SECOND).is_some()
+    });
+    assert_eq!(fits, [true, true, true, false]);
 }
