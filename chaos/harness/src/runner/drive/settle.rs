@@ -126,8 +126,10 @@ impl Driver<'_> {
 
     /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.
     fn set_concurrency(&self, keys: &mut Arc<ReadBack>) {
-        let scenario = self.run.scenario;
-        let has_grpc = !scenario.cluster.target.has_user_file() && self.service.target.codec(None).is_none();
+        let (scenario, target) = (self.run.scenario, &self.service.target);
+        let mut nodes = self.service.nodes.iter();
+        let has_grpc =
+            target.codec(None).is_none() && nodes.all(|node| target.carrier(&node.endpoint).is_none());
         if self.is_slow {
             keys.limit(scenario.total_clients().into(), scenario.workload.timeout.0);
         } else if has_grpc && !self.run.is_external() {
