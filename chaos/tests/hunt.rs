@@ -241,6 +241,7 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     for out in [&stopped, &whole] {
         let output = hunt(out).output().unwrap();
         // So short a hunt need not reach all situations, but each of its runs has to pass.
+        assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
         let hunt = record(out);
         assert!(runs_of(&hunt).iter().all(|run| run[1] == "pass"), "{output:?}");
     }
