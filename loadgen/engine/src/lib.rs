@@ -30,7 +30,7 @@ pub use writer::INTERVALS_KEPT_MAX;
 
 // `loadgen` re-exports the modules of these items whole, and does not publish the items.
 pub use client::endpoint::ProbeError;
-pub use history::read_back::{NodeReader, ReadBack, Unread};
+pub use history::read_back::{NodeReader, ReadBack, ReadPace, Unread};
 pub use recorder::gap::{GAP_MIN, GAPS_MAX};
 pub use recorder::latency_totals::LatencyTotals;
 pub use verdict::decision::{check_generator, set_verdict};

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 use stores::outcome::{Answer, OperationResult, Outcome};
 
-use self::read_back::ReadBack;
+use self::read_back::{ReadBack, ReadPace};
 use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::{Inspected, Workload};
@@ -294,7 +294,14 @@ pub async fn final_reads(
     deadline: Instant,
 ) -> FinalReads {
     let keys = workload.key_count();
-    let reads = ReadBack::new(client.clone(), Arc::clone(workload), keys, clock, first_process);
+    let reads = ReadBack::new(
+        client.clone(),
+        Arc::clone(workload),
+        keys,
+        clock,
+        first_process,
+        ReadPace::Usual,
+    );
     reads.through_cluster(deadline, Duration::ZERO).await
 }
 

@@ -19,7 +19,7 @@ use crate::workload::Workload;
 
 /// Keys that are read concurrently, through the cluster or at one node.
 const CONCURRENT_MAX: u64 = 16;
-/// With [`ReadBack::multiplex`], there is one concurrent read for so many keys, up to a limit.
+/// With [`ReadPace::Multiplexed`], there is one concurrent read for so many keys, up to a limit.
 const KEYS_PER_MULTIPLEXED_READ: u64 = 64;
 const MULTIPLEXED_MAX: u64 = 128;
 /// Timeout of one read, after which the key is tried again.
@@ -48,6 +48,39 @@ pub struct ReadBack {
     next_process: AtomicU64,
     /// The number of each key that the cluster has answered for, and the completion event of that read.
     answers: Mutex<Vec<(u64, Event)>>,
+}
+
+/// How many keys are read at a time.
+#[derive(Debug, Clone, Copy)]
+pub enum ReadPace {
+    /// As many as most stores answer in time.
+    Usual,
+    /// For a slow store: no more than its load has asked of it.
+    Slow {
+        /// The number of clients of the load.
+        clients: u64,
+        /// Their timeout.
+        timeout: Duration,
+    },
+    /// For a store whose requests share connections: more if there are many keys. Concurrent reads share system calls, and in Raft a round
+    /// of heartbeats.
+    Multiplexed,
+}
+
+impl ReadPace {
+    /// The number of concurrent reads of so many `keys`, and the timeout of each.
+    fn limits(self, keys: u64) -> (u64, Duration) {
+        match self {
+            ReadPace::Usual => (CONCURRENT_MAX, READ_TIMEOUT),
+            ReadPace::Slow { clients, timeout } => {
+                (clients.clamp(1, CONCURRENT_MAX), timeout.max(READ_TIMEOUT))
+            }
+            ReadPace::Multiplexed => {
+                let reads = keys / KEYS_PER_MULTIPLEXED_READ;
+                (reads.clamp(CONCURRENT_MAX, MULTIPLEXED_MAX), READ_TIMEOUT)
+            }
+        }
+    }
 }
 
 /// One node, and how to read from it alone.
@@ -80,31 +113,19 @@ impl ReadBack {
         keys: u64,
         clock: RunClock,
         first_process: u64,
+        pace: ReadPace,
     ) -> Arc<ReadBack> {
+        let (concurrency, timeout) = pace.limits(keys);
         Arc::new(ReadBack {
             client,
             workload,
             keys,
             clock,
-            concurrency: CONCURRENT_MAX,
-            timeout: READ_TIMEOUT,
+            concurrency,
+            timeout,
             next_process: AtomicU64::new(first_process),
             answers: Mutex::default(),
         })
-    }
-
-    /// For a slow store: makes at most `concurrency` reads at a time, each with at least this timeout. Call it before the first read.
-    pub fn limit(self: &mut Arc<Self>, concurrency: u64, timeout: Duration) {
-        let this = Arc::get_mut(self).expect("no read has begun");
-        this.concurrency = concurrency.clamp(1, CONCURRENT_MAX);
-        this.timeout = timeout.max(READ_TIMEOUT);
-    }
-
-    /// For a store whose requests share connections: reads more keys at a time if there are many. Concurrent reads share system calls, and
-    /// in Raft a round of heartbeats. Call it before the first read.
-    pub fn multiplex(self: &mut Arc<Self>) {
-        let this = Arc::get_mut(self).expect("no read has begun");
-        this.concurrency = (this.keys / KEYS_PER_MULTIPLEXED_READ).clamp(CONCURRENT_MAX, MULTIPLEXED_MAX);
     }
 
     /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
@@ -430,11 +451,30 @@ mod tests {
         (store, client)
     }
 
+    #[test]
+    fn only_many_keys_are_multiplexed_and_a_slow_store_gets_no_more_than_in_its_load() {
+        let multiplexed = [10, 1024, 4096, 1 << 20].map(|keys| ReadPace::Multiplexed.limits(keys).0);
+        assert_eq!(multiplexed, [16, 16, 64, 128]);
+        let slow = |clients, millis| {
+            let timeout = Duration::from_millis(millis);
+            ReadPace::Slow { clients, timeout }.limits(1 << 20)
+        };
+        assert_eq!(slow(2, 5000), (2, Duration::from_secs(5)));
+        assert_eq!(slow(300, 10), ReadPace::Usual.limits(1 << 20));
+    }
+
     #[tokio::test]
     async fn the_time_grows_with_the_keys() {
         let (_, client) = store([1, 2], "", Duration::from_millis(5));
         for (idle_timeout, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
-            let reads = ReadBack::new(client.clone(), workload(), 100, RunClock::start(), 0);
+            let reads = ReadBack::new(
+                client.clone(),
+                workload(),
+                100,
+                RunClock::start(),
+                0,
+                ReadPace::Usual,
+            );
             let deadline = Instant::now() + Duration::from_millis(400);
             assert_eq!(
                 reads
@@ -450,7 +490,7 @@ mod tests {
     #[tokio::test]
     async fn only_a_node_that_has_diverged_gets_another_value_into_the_history() {
         let (cluster, client) = store([1, 2], "final", Duration::ZERO);
-        let reads = ReadBack::new(client, workload(), 2, RunClock::start(), 0);
+        let reads = ReadBack::new(client, workload(), 2, RunClock::start(), 0, ReadPace::Usual);
         let deadline = Instant::now() + Duration::from_secs(60);
         assert_eq!(
             reads.through_cluster(deadline, Duration::ZERO).await.events.len(),
@@ -476,7 +516,14 @@ mod tests {
     #[tokio::test]
     async fn a_weak_read_that_differs_is_left_to_the_strong_one() {
         let client = |writes| store(writes, "final", Duration::ZERO).1;
-        let reads = ReadBack::new(client([1, 2]), workload(), 2, RunClock::start(), 0);
+        let reads = ReadBack::new(
+            client([1, 2]),
+            workload(),
+            2,
+            RunClock::start(),
+            0,
+            ReadPace::Usual,
+        );
         reads
             .through_cluster(Instant::now() + Duration::from_secs(60), Duration::ZERO)
             .await;

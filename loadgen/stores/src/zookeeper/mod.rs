@@ -25,6 +25,7 @@ use crate::store::dialect::{Dialect, Login};
 use crate::store::probe::pingable;
 use crate::store::{Answer, Inspector, Observer, Protocol, StartedCluster, observe_each};
 pub(crate) use guarantees::MANUAL;
+pub use observe::DIGEST_INTERVAL;
 use observe::{NodeObserver, Status, agree};
 
 /// ZooKeeper's store file.

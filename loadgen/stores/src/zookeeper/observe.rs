@@ -6,7 +6,7 @@ use super::four_letter_words;
 use crate::store::{Answer, Observer};
 
 /// A node computes a digest at each zxid that is a multiple of this.
-const DIGEST_INTERVAL: u64 = 128;
+pub const DIGEST_INTERVAL: u64 = 128;
 
 /// Samples the role, the last change and the digest of one node.
 pub(super) struct NodeObserver {
@@ -135,6 +135,39 @@ mod tests {
         assert_eq!(replayed.digest, None);
         let sample = node(true, 0x2_0000_0101).to_sample("", 0);
         assert_eq!((sample.role, sample.term), (Role::Leader, 2));
+    }
+
+    #[tokio::test]
+    async fn a_node_that_has_restarted_between_two_samples_loses_its_digest() {
+        use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port is free");
+        let address = listener.local_addr().expect("it is bound").to_string();
+        // The zxid and the count of packets in each answer to `srvr`.
+        let mut states = [(0x70, 10), (0x90, 20), (0x91, 30), (0x92, 2)].into_iter();
+        tokio::spawn(async move {
+            while let Ok((mut socket, _)) = listener.accept().await {
+                let mut word = [0; 4];
+                socket.read_exact(&mut word).await.expect("a word is sent");
+                let answer = match (&word == b"srvr").then(|| states.next()).flatten() {
+                    Some((zxid, count)) => format!("Received: {count}\nZxid: {zxid:#x}\nMode: follower\n"),
+                    None => "80: 51\n".to_owned(),
+                };
+                socket.write_all(answer.as_bytes()).await.expect("it is read");
+            }
+        });
+        let mut observer = NodeObserver {
+            address,
+            serving_since: None,
+            received: None,
+            digests: String::new(),
+        };
+        for expected in [None, Some("51"), Some("51"), None] {
+            let sample = observer.sample().await.expect("the node answers");
+            assert_eq!(sample.digest.as_deref(), expected, "at {:#x}", sample.applied);
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::ReadBack;
+use engine::{ReadBack, ReadPace};
 use loadgen::{Client, FinalReads, Workload};
 use reports::record::{Nanos, NodeSample};
 use tokio::time::{Instant, sleep};
@@ -22,8 +22,8 @@ pub(super) const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
 const SETTLE_TIME_MIN: Duration = Duration::from_secs(5);
 /// The value of the write after the load. A node that has it has all writes of the load.
 pub(super) const LAST_VALUE: &str = "last";
-/// ZooKeeper computes a digest at every 128th write, and it counts from the next one on.
-const WRITES_PER_DIGEST: usize = 130;
+/// Enough for ZooKeeper, whose digest of a write counts from the next one on.
+const WRITES_PER_DIGEST: u64 = stores::zookeeper::DIGEST_INTERVAL + 2;
 /// A digest that an idle node has not reported after this time needs further writes.
 const DIGEST_PATIENCE: Nanos = 1_000_000_000;
 /// If it is still missing after this time, the nodes are compared by reads.
@@ -77,14 +77,14 @@ impl Driver<'_> {
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
-        let mut keys = ReadBack::new(
+        let keys = ReadBack::new(
             plan.client,
             Arc::clone(workload),
             self.keys.count(),
             self.clock,
             process,
+            self.read_pace(),
         );
-        self.set_concurrency(&mut keys);
         let reads = keys
             .through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT)
             .await;
@@ -125,15 +125,20 @@ impl Driver<'_> {
     }
 
     /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.
-    fn set_concurrency(&self, keys: &mut Arc<ReadBack>) {
+    fn read_pace(&self) -> ReadPace {
         let (scenario, target) = (self.run.scenario, &self.service.target);
         let mut nodes = self.service.nodes.iter();
         let has_grpc =
             target.codec(None).is_none() && nodes.all(|node| target.carrier(&node.endpoint).is_none());
         if self.is_slow {
-            keys.limit(scenario.total_clients().into(), scenario.workload.timeout.0);
+            ReadPace::Slow {
+                clients: scenario.total_clients().into(),
+                timeout: scenario.workload.timeout.0,
+            }
         } else if has_grpc && !self.run.is_external() {
-            keys.multiplex();
+            ReadPace::Multiplexed
+        } else {
+            ReadPace::Usual
         }
     }
 
