@@ -4,13 +4,13 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::runs::{Scratch, chaos, printed};
+use crate::runs::{Scratch, await_find, chaos, code_of_sound_hunt, printed};
 
 fn record(folder: &Path) -> Value {
     assert!(folder.join("hunt.html").is_file());
@@ -91,19 +91,6 @@ fn an_interrupted_hunt_leaves_its_page_and_is_no_pass() {
     assert_eq!(record(&scratch.out())["end"], "interrupted");
 }
 
-/// Waits until the record of a running hunt has a find.
-fn first_find(folder: &Path) -> Value {
-    let deadline = Instant::now() + Duration::from_secs(300);
-    loop {
-        let hunt = folder.join("hunt.html").exists().then(|| record(folder));
-        if let Some(hunt) = hunt.filter(|hunt| hunt["finds"][0].is_object()) {
-            return hunt;
-        }
-        assert!(Instant::now() < deadline, "no find");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
 #[test]
 fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     let scratch = Scratch::new();
@@ -127,7 +114,7 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
         hunt
     };
     let mut first = hunt(&["--resume"]).stderr(Stdio::null()).spawn().unwrap();
-    first_find(&out);
+    await_find(&mut first, &out);
     kill(Pid::from_raw(first.id() as i32), Signal::SIGSTOP).unwrap();
     let while_running = hunt(&["--resume"]).output().unwrap();
     first.kill().unwrap();
@@ -240,9 +227,12 @@ fn slow_a_hunt_that_is_stopped_again_and_again_has_the_runs_of_one_that_is_not()
     }
     for out in [&stopped, &whole] {
         let output = hunt(out).output().unwrap();
-        // So short a hunt need not reach all situations, but each of its runs has to pass.
-        assert!(matches!(output.status.code(), Some(0 | 4)), "{output:?}");
         let hunt = record(out);
+        assert_eq!(
+            output.status.code(),
+            Some(code_of_sound_hunt(&hunt)),
+            "{output:?}"
+        );
         assert!(runs_of(&hunt).iter().all(|run| run[1] == "pass"), "{output:?}");
     }
     let (stopped, whole) = (record(&stopped), record(&whole));

@@ -8,12 +8,14 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use chaos::cluster::{Cluster, ClusterSpec};
 use chaos::proxy::FaultProxy;
 use chaos::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use record::Hunt;
 use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
@@ -54,6 +56,31 @@ pub(crate) fn printed(output: &Output, code: i32) -> String {
     let printed = text(&output.stdout) + &text(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{printed}");
     printed
+}
+
+/// Waits until the record of a running hunt has a find. Stops the hunt if none comes.
+pub(crate) fn await_find(hunt: &mut Child, folder: &Path) {
+    let deadline = Instant::now() + Duration::from_secs(300);
+    let record = || {
+        folder
+            .join("hunt.html")
+            .exists()
+            .then(|| Hunt::read(folder).unwrap())?
+    };
+    while record().is_none_or(|hunt| hunt.finds.is_empty()) {
+        if Instant::now() > deadline {
+            signal(hunt, Signal::SIGTERM);
+            panic!("no find: {:?}", hunt.wait());
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// The exit code of a hunt whose runs have all passed. A short one need not reach every situation, and is inconclusive then.
+pub(crate) fn code_of_sound_hunt(hunt: &serde_json::Value) -> i32 {
+    let mut situations = hunt["situations"].as_array().unwrap().iter();
+    let has_missed_one = situations.any(|one| one["count"] == 0 && one["unreachable"].is_null());
+    if has_missed_one { 4 } else { 0 }
 }
 
 /// Asserts that the record of a run gives its whole verdict again: in another directory, without `verdict.json`, and without any variable.

@@ -43,11 +43,7 @@ mod tests {
             return;
         };
         let verdict = run(launcher, "{}").await;
-        // On a busy machine, a phase may have too few writes for a pass.
-        assert!(
-            matches!(verdict.outcome, Outcome::Pass | Outcome::Inconclusive),
-            "{verdict:#?}"
-        );
+        assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
         for name in [
             CheckName::Linearizable,
             CheckName::NoCrashes,

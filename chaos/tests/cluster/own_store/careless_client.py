@@ -13,8 +13,13 @@ print(json.dumps({"id": opening["id"], "type": "ok", "concurrent": mistake == "s
 writers: set[str] = set()
 
 
+def is_impatient(key: str) -> bool:
+    """Whether a request has a short timeout that counts as `fail`. The keys of the doctor begin with `whitewater-`."""
+    return mistake == "timeout-is-fail" or (mistake == "timeout-of-load-is-fail" and "whitewater-" not in key)
+
+
 def send(node: str, method: str, path: str, body: str = "") -> tuple[int, str]:
-    timeout = 0.25 if mistake == "timeout-is-fail" else opening["timeout_ms"] / 1000
+    timeout = 0.25 if is_impatient(path) else opening["timeout_ms"] / 1000
     connection = HTTPConnection(opening["nodes"][node], timeout=timeout)
     connection.request(method, path, body.encode())
     response = connection.getresponse()
@@ -64,5 +69,5 @@ for line in sys.stdin:
     try:
         result = answer(request)
     except OSError as error:
-        result = {"type": "fail" if mistake == "timeout-is-fail" else "unknown", "error": str(error)}
+        result = {"type": "fail" if is_impatient(request.get("key", "")) else "unknown", "error": str(error)}
     print(json.dumps({"id": request["id"], **result}), flush=True)

@@ -10,7 +10,8 @@ use super::Variant;
 use crate::namespaces::is_forbidden;
 use crate::runs::{Scratch, chaos, printed, signal};
 
-const SCENARIO: &str = "name: short\nduration: 4s\nworkload: { rate: 200/s, clients: 8 }\nfaults:\n  \
+/// The leader replicates writes that it cannot acknowledge. Those to fresh keys are still there for the final reads.
+const SCENARIO: &str = "name: short\nduration: 4s\nworkload: { rate: 200/s, clients: 8, fresh_keys: 50% }\nfaults:\n  \
                         - partition: { shape: deaf, target: leader, at: 1s, for: 1500ms }\n";
 
 fn doctor(scratch: &Scratch, file: &str) -> Command {
@@ -52,14 +53,13 @@ fn is_named(variant: &Variant, step: u8, parts: &[&str]) {
     scratch.wait_until_gone();
 }
 
-/// Asserts that a run ends with one of these exit codes, and prints all `parts`.
+/// Asserts that a run ends with this exit code, and prints all `parts`.
 #[track_caller]
-fn run_ends(variant: &Variant, codes: &[i32], parts: &[&str]) {
+fn run_ends(variant: &Variant, code: i32, parts: &[&str]) {
     let scratch = Scratch::new();
     let file = variant.write(scratch.folder.path());
     let output = scratch.run(&scratch.write(SCENARIO), &["--target", &file]);
-    let code = output.status.code().filter(|code| codes.contains(code));
-    let printed = printed(&output, code.unwrap_or(codes[0]));
+    let printed = printed(&output, code);
     // The output is line-wrapped.
     assert_has(&printed.split_whitespace().collect::<Vec<_>>().join(" "), parts);
     scratch.wait_until_gone();
@@ -69,7 +69,7 @@ fn run_ends(variant: &Variant, codes: &[i32], parts: &[&str]) {
 #[track_caller]
 fn is_named_by_both(variant: &Variant, step: u8, parts: &[&str]) {
     is_named(variant, step, parts);
-    run_ends(variant, &[5], &[parts, &["doctor"]].concat());
+    run_ends(variant, 5, &[parts, &["doctor"]].concat());
 }
 
 #[test]
@@ -217,7 +217,13 @@ fn slow_an_error_that_lies_without_a_fault_is_named() {
 fn slow_a_timeout_that_is_reported_as_fail_is_named() {
     let variant = with_careless_client("timeout-is-fail");
     is_named(&variant, 7, &["and yet it was applied", "timed out"]);
-    run_ends(&variant, &[4, 5, 0], &[]);
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_a_timeout_that_only_the_load_meets_as_fail_does_not_accuse_the_store() {
+    let variant = with_careless_client("timeout-of-load-is-fail");
+    run_ends(&variant, 4, &["adapter", "timed out"]);
 }
 
 #[test]
@@ -270,7 +276,7 @@ fn slow_a_run_names_the_port_that_keeps_its_cluster_from_forming() {
     let variant = with_bug("undeclared-port").replace("{peer.advertised}", "{peer}");
     run_ends(
         &variant.replace("node:\n", "node:\n  starts_within: 5s\n"),
-        &[5],
+        5,
         &["which is not declared"],
     );
 }

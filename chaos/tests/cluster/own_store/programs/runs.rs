@@ -35,8 +35,7 @@ fn a_client_that_crashes_is_named_and_the_store_is_not_accused() {
     let scratch = Scratch::new();
     let scenario = scratch.write(&without_deadlines(KILL));
     let output = scratch.run(&scenario, &["--target", &store(&scratch, "crashes")]);
-    let code = output.status.code().filter(|code| [0, 4, 5].contains(code));
-    let printed = printed(&output, code.unwrap_or(0));
+    let printed = printed(&output, 0);
     assert!(printed.contains("out of luck"), "{printed}");
     assert_eq!(scratch.status_of("linearizable"), CheckStatus::Pass, "{printed}");
     assert_eq!(

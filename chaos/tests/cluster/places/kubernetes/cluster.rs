@@ -75,19 +75,24 @@ impl Cluster {
         command
     }
 
-    /// Runs a script that has to end with one of these exit codes, and returns what it has printed.
-    pub(super) fn exits_with(&self, codes: &[i32], login: &str, script: &str) -> String {
+    /// Runs a script that has to end with this exit code, and returns what it has printed.
+    pub(super) fn exits_with(&self, code: i32, login: &str, script: &str) -> String {
+        let (actual, printed) = self.result_of(login, script);
+        assert_eq!(actual, Some(code));
+        printed
+    }
+
+    /// Runs a script, and returns its exit code and what it has printed.
+    pub(super) fn result_of(&self, login: &str, script: &str) -> (Option<i32>, String) {
         let output = self.command(login, script).output().unwrap();
         let printed = text(&output.stdout) + &text(&output.stderr);
         println!("$ {script}\n{printed}");
-        let is_expected = output.status.code().is_some_and(|code| codes.contains(&code));
-        assert!(is_expected, "{}", output.status);
-        printed
+        (output.status.code(), printed)
     }
 
     /// Runs a script of the owner, which has to succeed.
     pub(super) fn run(&self, script: &str) -> String {
-        self.exits_with(&[0], OWNER, script)
+        self.exits_with(0, OWNER, script)
     }
 
     /// Repeats a script of the owner until it succeeds and prints nothing to standard output.

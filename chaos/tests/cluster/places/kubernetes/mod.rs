@@ -6,11 +6,10 @@ mod cluster;
 use serde_json::Value;
 
 use self::cluster::{Cluster, kill_run};
+use crate::runs::code_of_sound_hunt;
 
 /// The login with few rights.
 const USER: &str = "ci";
-/// A short hunt need not reach every situation.
-const NO_VIOLATION: [i32; 2] = [0, 4];
 /// Lists the Jobs and pods that runs have in their namespace.
 const LEFT: &str = "kubectl --namespace chaos-test get jobs,pods --output name";
 /// A scenario with one long partition.
@@ -108,7 +107,7 @@ fn scenarios_pass_in_jobs_and_a_killed_run_leaves_none() {
         write_patient(&cluster, name);
     }
     let run = "chaos run leader-isolated.yaml leader-kill.yaml --on staging.yaml --out both";
-    let printed = cluster.exits_with(&[0], USER, run);
+    let printed = cluster.exits_with(0, USER, run);
     assert_eq!(printed.matches("starting 3 pods").count(), 1);
     cluster.wait_until_silent(LEFT);
 
@@ -144,7 +143,7 @@ fn pods_that_cannot_start_are_explained_and_removed() {
     let cluster = with_namespace();
     let refused = |place: &str, expected: &str| {
         let run = format!("chaos run leader-kill --on {place}.yaml --out {place}");
-        assert!(cluster.exits_with(&[5], USER, &run).contains(expected));
+        assert!(cluster.exits_with(5, USER, &run).contains(expected));
         cluster.wait_until_silent(LEFT);
     };
     cluster.run("sed s/tools/store/ staging.yaml > no-shell.yaml");
@@ -168,7 +167,7 @@ fn the_store_takes_load_from_jobs_and_keeps_its_data_when_its_pods_are_deleted()
         "loadgen coordinate --on staging.yaml --hosts 2 --out load --threshold 'goodput:count>100' \
          -- run --endpoints {ENDPOINTS} --rate 200 --duration 5s"
     );
-    let printed = cluster.exits_with(&[0], USER, &load);
+    let printed = cluster.exits_with(0, USER, &load);
     assert_eq!(printed.matches("agent whitewater-").count(), 2);
     cluster.wait_until_silent(LEFT);
 
@@ -189,7 +188,7 @@ fn the_running_store_passes_and_serves_after_a_killed_run() {
     deploy_store(&cluster, "cat");
     allow_running_pods(&cluster, "app.kubernetes.io/name=whitewater-store");
     let run = "chaos run leader-isolated --on running.yaml --out refused";
-    assert!(cluster.exits_with(&[5], USER, run).contains("is missing on"));
+    assert!(cluster.exits_with(5, USER, run).contains("is missing on"));
     cluster.run("kubectl --namespace demo label pods --all whitewater=allowed");
     kill_and_pass(&cluster, "raft");
     wait_for_store(&cluster);
@@ -235,11 +234,14 @@ fn the_shards_of_a_hunt_go_on_in_new_pods_and_their_results_outlive_the_job() {
 
     // The commands in the head of the manifests.
     let fetch = "sed -n 's/^#     //p' hunt.yaml | sed -e 's|--hunt-results|& --image localhost/tar:lab|' -e 's/ wait /&--timeout 5m /' | sh -e";
-    let printed = cluster.exits_with(&NO_VIOLATION, "admin", fetch);
+    let (code, printed) = cluster.result_of("admin", fetch);
     assert!(printed.contains("2 of 2 counted"), "{printed}");
     let merged: Value = serde_json::from_str(&cluster.run("reports show latest --json")).unwrap();
     assert_eq!((&merged["end"], &merged["resumed"]), (&"time".into(), &2.into()));
     assert!(merged["episodes"].as_u64() > Some(0), "{merged}");
+    let outcomes = merged["outcomes"].as_object().unwrap();
+    assert!(outcomes.keys().eq(["pass"]), "{merged}");
+    assert_eq!(code, Some(code_of_sound_hunt(&merged)), "{printed}");
 }
 
 /// Kills a run on running pods during a partition. Another run has to pass afterwards.
@@ -250,6 +252,6 @@ fn kill_and_pass(cluster: &Cluster, target: &str) {
     kill_run(cluster.run_until_injected(USER, &format!("partition.yaml {options} --out killed")));
     wait_until_added_containers_end(cluster);
     let run = format!("chaos run leader-isolated.yaml {options} --out passed");
-    cluster.exits_with(&[0], USER, &run);
+    cluster.exits_with(0, USER, &run);
     wait_until_added_containers_end(cluster);
 }
