@@ -1,9 +1,12 @@
 //! What a run waits for, and what it does not wait for twice.
 
-use record::{CheckName, CheckStatus, Outcome, RunFolder, Verdict};
+use std::process::Stdio;
+
+use nix::sys::signal::Signal;
+use record::{CheckName, CheckStatus, Hunt, Outcome, Reproduction, RunFolder, Verdict};
 
 use super::Variant;
-use crate::runs::{Scratch, chaos, printed, without_deadlines};
+use crate::runs::{Scratch, await_find, chaos, printed, signal, without_deadlines};
 
 const RESTART: &str = "name: restart\nduration: 60s\nfailover_time: 500ms\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
                        episodes: [{ name: restart, steps: [kill: { target: n2, for: 100ms }] }]\n";
@@ -97,6 +100,44 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
         verdict.contains("other clusters ran on this machine too"),
         "{verdict}"
     );
+    scratch.wait_until_gone();
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny()
+        .and("episodes: { nodes: [3] }")
+        .write(scratch.folder.path());
+    let hunt = || {
+        let mut hunt = chaos(&["hunt", "--target", &file, "--with", "bugs=local-reads"]);
+        hunt.args(["--seed", "1", "--fail-fast", "--resume", "--out"])
+            .arg(scratch.out());
+        hunt
+    };
+    let record = || Hunt::read(&scratch.out()).unwrap();
+    let mut first = hunt()
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    await_find(&mut first, &scratch.out());
+    signal(&first, Signal::SIGTERM);
+    first.wait().unwrap();
+
+    let mut stopped = record().unwrap();
+    stopped.duration = 100 * stopped.planned;
+    std::fs::write(
+        scratch.out().join("hunt.json"),
+        serde_json::to_vec(&stopped).unwrap(),
+    )
+    .unwrap();
+    let shown = printed(&hunt().output().unwrap(), 1);
+    let Reproduction::Shrunk(shrunk) = &record().unwrap().finds[0].reproduction else {
+        panic!("{shown}");
+    };
+    assert!(shrunk.example.is_some() && shrunk.runs == 0, "{shown}");
     scratch.wait_until_gone();
 }
 

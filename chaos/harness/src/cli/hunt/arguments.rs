@@ -35,7 +35,7 @@ Examples:
 /// Shorter hunts could not finish a run.
 const TIME_MIN: Duration = Duration::from_secs(1);
 /// A short hunt may spend this much on shrinking, since less would hold too few runs.
-const SHRINKING_ON_PROCESSES: Duration = Duration::from_secs(240);
+pub(super) const SHRINKING_ON_PROCESSES: Duration = Duration::from_secs(240);
 const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Debug, Args)]
@@ -110,10 +110,10 @@ pub(in crate::cli) struct HuntArgs {
     #[arg(long, help_heading = "Finds")]
     pub(super) fail_fast: bool,
 
-    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for, but 4m on processes if that is more; none in an
-    /// external cluster].
+    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for, but 4m on processes if that is more, and one
+    /// whole run for each find; none in an external cluster].
     #[arg(long, value_name = "TIME", help_heading = "Finds")]
-    shrink_for: Option<Span>,
+    pub(super) shrink_for: Option<Span>,
 
     /// Run the nodes on other machines or in containers, as this file says; see `chaos run --help`.
     #[arg(long, value_name = "FILE", help_heading = "Nodes")]

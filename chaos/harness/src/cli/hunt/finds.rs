@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use record::{Episodes, NotShrunk, Outcome, Reproduction, Shrunk};
 
 use super::Hunter;
+use super::arguments::SHRINKING_ON_PROCESSES;
 use super::directory::{RUNS, SHRUNK};
 use super::job::{Planned, draw};
-use super::ledger::Search;
+use super::ledger::{SHRINKING_MIN, Search, accuses};
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
 use crate::cli::shrink::{Effort, Shrinking, shrink_run, try_real_clock};
@@ -142,7 +143,7 @@ impl Hunter<'_> {
         }
         let name = format!("{SHRUNK}/{}-real-clock", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
-        let is_missed_deadline = self.ledger().find(find).standing() < Outcome::Liveness;
+        let is_missed_deadline = !accuses(self.ledger().find(find));
         let has_company = slot.begin_run().has_company;
         let (mut tries, mut failed) = (0, None);
         // A resumed hunt may have made these tries already.
@@ -182,6 +183,7 @@ impl Hunter<'_> {
             budget: (self.arguments.time.0 / REAL_CLOCK_DIVISOR)
                 .max(REAL_CLOCK_TIME_MIN)
                 .min(self.time_until_overdue()),
+            first_run_max: Duration::ZERO,
             is_part_of_hunt: true,
         };
         let tried = try_real_clock(
@@ -202,9 +204,22 @@ impl Hunter<'_> {
         Some(path.strip_prefix(self.folder.path()).ok()?.display().to_string())
     }
 
+    /// How long the first run may take that shrinks a find, beyond its share of the time. A share of a short hunt is shorter than a run.
+    fn first_run_max(&self, find: usize) -> Duration {
+        if self.arguments.shrink_for.is_some() || self.arguments.engine == Engine::Sim {
+            Duration::ZERO
+        } else if self.ledger().is_first_to_shrink(find) {
+            self.time_until_overdue().max(SHRINKING_ON_PROCESSES)
+        } else {
+            self.time_until_overdue()
+        }
+    }
+
     /// Shrinks a new find within its share of the time, and tries it on the real clock.
     async fn shrink(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
-        let (left, is_last) = (self.time_left(), self.stops_at_first_find());
+        // After the end of the hunt, no run begins but the first.
+        let left = self.time_left().max(self.first_run_max(find).min(SHRINKING_MIN));
+        let is_last = self.stops_at_first_find();
         let is_due = self.ledger().is_to_shrink(find);
         let budget = is_due
             .then(|| self.ledger().begin_shrinking(find, left, is_last))
@@ -305,6 +320,7 @@ impl Hunter<'_> {
                 Engine::Sim => TRIES_IN_SIMULATOR,
             },
             budget,
+            first_run_max: self.first_run_max(find),
             is_part_of_hunt: true,
         };
         let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));

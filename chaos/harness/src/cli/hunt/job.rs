@@ -121,7 +121,7 @@ impl Hunter<'_> {
                 }
             }
         };
-        if self.is_cut_short(&verdict) {
+        if self.is_cut_short(number, &verdict, &exploration) {
             return self.leave_uncounted(number, &folder);
         }
         let ended = Ended {
@@ -190,11 +190,13 @@ impl Hunter<'_> {
         scenario
     }
 
-    /// Whether a run on processes says nothing because the hunt was stopped. One that was overdue says that the store may hang.
-    fn is_cut_short(&self, verdict: &Verdict) -> bool {
+    /// Whether a run on processes says nothing because the hunt was stopped. A load that was overdue says that the store may hang.
+    fn is_cut_short(&self, number: u64, verdict: &Verdict, exploration: &Exploration) -> bool {
         let is_interrupted = *self.interrupt.borrow();
+        // A later run has had only the rest of the hunt for its start. The first shows why a hunt has no verdict.
+        let began_too_late = number > 1 && exploration.load.is_zero();
         match verdict.outcome {
-            Outcome::Interrupted => is_interrupted || !self.is_overdue(),
+            Outcome::Interrupted => is_interrupted || !self.is_overdue() || began_too_late,
             // The signal may have reached the nodes too.
             Outcome::Inconclusive | Outcome::Error => {
                 is_interrupted && self.arguments.engine == Engine::Process

@@ -20,8 +20,6 @@ use crate::verdict::Exploration;
 /// However short the hunt is, a run may begin episodes for so many times the length of its start.
 const LOADS_PER_START: u32 = 3;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The final checks of a run get this time, even if the hunt is over.
-const FINAL_CHECKS_TIME: Duration = Duration::from_secs(120);
 
 /// What a hunt needs of a run.
 pub(super) struct Ran {
@@ -36,6 +34,19 @@ struct Phases {
     start: Instant,
     load: OnceLock<Instant>,
     final_checks: OnceLock<Instant>,
+}
+
+impl Phases {
+    /// Whether the run is interrupted once the hunt is overdue. Final checks have deadlines of their own, and a repetition gets the time
+    /// of the load that it `repeats`.
+    fn may_be_interrupted(&self, repeats: Option<Duration>) -> bool {
+        let has_had = |load: Duration| {
+            self.load
+                .get()
+                .is_some_and(|since| since.elapsed() > load + GRACE_MIN)
+        };
+        self.final_checks.get().is_none() && repeats.is_none_or(has_had)
+    }
 }
 
 impl Hunter<'_> {
@@ -95,7 +106,7 @@ impl Hunter<'_> {
             };
         };
         let supervise = async |steering: &Steering| {
-            while !*self.stop.borrow() && !self.is_late(planned, &phases) {
+            while !*self.stop.borrow() && !(self.is_overdue() && phases.may_be_interrupted(planned.repeats)) {
                 let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
                 steering.last_episode.store(is_last, Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -139,17 +150,25 @@ impl Hunter<'_> {
                 && self.time_for_load().is_some()
                 && !self.scheduler.is_closed())
     }
+}
 
-    /// Whether a run is to be interrupted. A repetition gets the time of the first load, even if the hunt is over.
-    fn is_late(&self, planned: &Planned, phases: &Phases) -> bool {
-        self.is_overdue()
-            && match (phases.final_checks.get(), planned.repeats) {
-                (Some(since), _) => since.elapsed() > FINAL_CHECKS_TIME,
-                (None, Some(load)) => phases
-                    .load
-                    .get()
-                    .is_some_and(|since| since.elapsed() > load + GRACE_MIN),
-                (None, None) => true,
-            }
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_hunt_interrupts_no_final_checks_and_no_repetition_before_its_time() {
+        let phases = Phases {
+            start: Instant::now(),
+            load: OnceLock::new(),
+            final_checks: OnceLock::new(),
+        };
+        let interrupts =
+            || [None, Some(Duration::from_secs(3600))].map(|repeats| phases.may_be_interrupted(repeats));
+        assert_eq!(interrupts(), [true, false]);
+        phases.load.get_or_init(Instant::now);
+        assert_eq!(interrupts(), [true, false]);
+        phases.final_checks.get_or_init(Instant::now);
+        assert_eq!(interrupts(), [false, false]);
     }
 }

@@ -8,6 +8,7 @@ mod trials;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
 use record::EvidenceLevel;
@@ -119,6 +120,7 @@ async fn shrink(
     let effort = Effort {
         tries: arguments.tries,
         budget: arguments.budget.0,
+        first_run_max: Duration::ZERO,
         is_part_of_hunt: false,
     };
     let original = describe(&recorded.scenario.scenario);

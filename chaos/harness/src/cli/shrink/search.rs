@@ -29,6 +29,8 @@ pub(in crate::cli) struct Effort {
     /// Maximum number of runs for each scenario.
     pub(in crate::cli) tries: u32,
     pub(in crate::cli) budget: Duration,
+    /// The first run may take this long, even beyond the budget: a search without one whole run has learnt nothing.
+    pub(in crate::cli) first_run_max: Duration,
     /// In a hunt, the search prints nothing, and has fewer final runs.
     pub(in crate::cli) is_part_of_hunt: bool,
 }

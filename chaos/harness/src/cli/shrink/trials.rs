@@ -50,6 +50,8 @@ pub(super) struct TrialRunner {
     folder: PathBuf,
     interrupt: watch::Receiver<bool>,
     started: Instant,
+    /// See [`Effort::first_run_max`].
+    first_run_max: Duration,
     /// Absent if nothing is to be shown.
     bar: Option<ProgressBar>,
     /// Simulated episodes are tried with several seeds, and without a record. With one seed, every change would decide anew whether the
@@ -108,6 +110,7 @@ impl TrialRunner {
             folder,
             interrupt,
             started: Instant::now(),
+            first_run_max: effort.first_run_max,
             bar: (!effort.is_part_of_hunt).then(|| progress_bar(effort.budget.as_secs())),
             takes_fresh_seeds: false,
             runs: 0,
@@ -137,6 +140,7 @@ impl TrialRunner {
                 break;
             }
             self.runs += 1;
+            let until = until.max(Instant::now() + std::mem::take(&mut self.first_run_max));
             let (run, verdict, suspect, halted_at) = if self.varies_seeds {
                 let skipped = if self.takes_fresh_seeds {
                     FIRST_FRESH_SEED + self.runs
@@ -222,9 +226,9 @@ impl TrialRunner {
         &self.arguments
     }
 
-    /// Whether time ran out or the user interrupted the search.
+    /// Whether no further run may begin: time ran out, or the user interrupted the search.
     pub(super) fn is_out_of_time(&self, until: Instant) -> bool {
-        Instant::now() >= until || self.is_interrupted()
+        (Instant::now() >= until && self.first_run_max.is_zero()) || self.is_interrupted()
     }
 
     pub(super) fn is_interrupted(&self) -> bool {

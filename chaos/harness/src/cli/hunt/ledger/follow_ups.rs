@@ -12,7 +12,7 @@ use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
 
 /// The smallest budget for shrinking. With less, not even a simulated search makes progress.
-const SHRINKING_MIN: Duration = Duration::from_secs(1);
+pub(in crate::cli::hunt) const SHRINKING_MIN: Duration = Duration::from_secs(1);
 /// No further repetition begins once they have taken a quarter of the hunt.
 const REPEATING_DIVISOR: u64 = 4;
 
@@ -38,6 +38,11 @@ impl Ledger {
     /// Whether the shrinking of a find has not come to its end.
     pub(in crate::cli::hunt) fn is_to_shrink(&self, find: usize) -> bool {
         self.checkpoint.to_shrink.contains(&self.find(find).folder)
+    }
+
+    /// Whether a find is the first that accuses the store. It is worth a run even after the end of the hunt.
+    pub(in crate::cli::hunt) fn is_first_to_shrink(&self, find: usize) -> bool {
+        self.hunt.finds.iter().position(accuses) == Some(find)
     }
 
     /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`.

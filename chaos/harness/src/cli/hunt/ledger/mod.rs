@@ -14,7 +14,7 @@ use record::{
 };
 use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
-pub(super) use self::follow_ups::Search;
+pub(super) use self::follow_ups::{SHRINKING_MIN, Search};
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
 use crate::scenario::{Generator, Scenario};
@@ -143,13 +143,14 @@ impl Ledger {
             .filter(|load| *load >= Duration::from_nanos(failover_time) * LOAD_MIN)
     }
 
-    /// Takes the time of a run without its load, and its `T`. The median of the last runs counts, so that a slow one does not end the hunt.
+    /// Takes the time of a run without its load, and its `T`. The lower median of the last runs counts, so that a slow one does not end
+    /// the hunt.
     fn learn_pace(&mut self, overhead: Nanos, failover_time: Nanos) {
         self.paces.insert(0, (overhead, failover_time));
         self.paces.truncate(PACES_MAX);
         let mut paces = self.paces.clone();
         paces.sort_by_key(|(overhead, failover_time)| overhead + failover_time * u64::from(LOAD_MIN));
-        self.checkpoint.pace = Some(paces[paces.len() / 2]);
+        self.checkpoint.pace = Some(paces[(paces.len() - 1) / 2]);
     }
 
     /// Takes the name and version that a run reports. Returns an error message if the store was replaced while the hunt was stopped.
@@ -425,7 +426,7 @@ impl Ended<'_> {
 }
 
 /// Whether a find accuses the store. A deadline that was missed only on a fast clock does not.
-fn accuses(find: &Find) -> bool {
+pub(super) fn accuses(find: &Find) -> bool {
     find.standing() >= Outcome::Liveness
 }
 

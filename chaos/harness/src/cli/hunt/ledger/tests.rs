@@ -408,11 +408,23 @@ fn a_find_that_a_fast_clock_may_explain_leaves_most_of_the_time_for_shrinking_to
 }
 
 #[test]
+fn only_the_first_find_that_accuses_the_store_is_shrunk_after_the_end() {
+    let mut ledger = ledger();
+    add_run(&mut ledger, LIVENESS, 0, true, Made::OnFastClock);
+    add(&mut ledger, VIOLATION, 0, true);
+    add(&mut ledger, VIOLATION, 1, true);
+    assert_eq!(
+        [0, 1, 2].map(|find| ledger.is_first_to_shrink(find)),
+        [false, true, false]
+    );
+}
+
+#[test]
 fn one_slow_run_does_not_end_a_hunt_early_but_a_slow_store_does() {
     let mut ledger = ledger();
-    let fits = [5, 5, 300, 300].map(|overhead| {
+    let fits = [5, 300, 5, 300, 300].map(|overhead| {
         ledger.learn_pace(to_nanos(overhead * SECOND), to_nanos(SECOND));
         ledger.time_for_load(100 * SECOND).is_some()
     });
-    assert_eq!(fits, [true, true, true, false]);
+    assert_eq!(fits, [true, true, true, true, false]);
 }
