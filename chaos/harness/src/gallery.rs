@@ -112,10 +112,10 @@ const TWO_PRIMARIES: Problem = Problem {
     verdict: "liveness allowed(stale-reads) linearizable=not-promised nodes_serve=liveness catches_up=liveness faults_effective=inconclusive",
     proof: None,
 };
-/// A node does not start on its own files.
+/// A node does not start on its own files. The others are compared without it.
 const NO_START: Problem = Problem {
     checks: &[CheckName::NoCrashes],
-    verdict: "liveness no_crashes=liveness converges=liveness serves_again=liveness faults_effective=inconclusive",
+    verdict: "liveness no_crashes=liveness serves_again=liveness faults_effective=inconclusive",
     proof: None,
 };
 /// A lock outlasts its TTL.
