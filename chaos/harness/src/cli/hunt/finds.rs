@@ -69,6 +69,11 @@ impl Hunter<'_> {
                 self.shrink(find, &self.folder.path().join(run), slot).await?;
                 continue;
             }
+            // At the end of the hunt, the other runs end anyway.
+            let is_slow = self.ledger().is_slow_to_drain();
+            if is_slow && !self.stops_at_first_find() && self.has_further_runs() {
+                break;
+            }
             let Some(number) = self.ledger().begin_repetition(self.time_left()) else {
                 break;
             };

@@ -236,6 +236,11 @@ impl Hunter<'_> {
         self.arguments.time.0 / 4
     }
 
+    /// Whether a job whose run ended now would begin another.
+    pub(super) fn has_further_runs(&self) -> bool {
+        self.time_for_load().is_some() && !self.scheduler.is_closed()
+    }
+
     /// How long the load of the next run may last; nothing if no run fits any more.
     pub(super) fn time_for_load(&self) -> Option<Duration> {
         let left = self.time_left();

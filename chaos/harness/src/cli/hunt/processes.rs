@@ -146,9 +146,7 @@ impl Hunter<'_> {
         };
         self.time_left().is_zero()
             || self.scheduler.is_draining()
-            || (phases.load.get().is_some_and(has_had_share)
-                && self.time_for_load().is_some()
-                && !self.scheduler.is_closed())
+            || (phases.load.get().is_some_and(has_had_share) && self.has_further_runs())
     }
 }
 

@@ -45,6 +45,11 @@ impl Ledger {
         self.hunt.finds.iter().position(accuses) == Some(find)
     }
 
+    /// Whether the jobs might idle for more than the share of repetitions, until the last run has ended and one can be alone.
+    pub(in crate::cli::hunt) fn is_slow_to_drain(&self) -> bool {
+        self.time_to_drain > self.hunt.planned / REPEATING_DIVISOR
+    }
+
     /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`.
     pub(in crate::cli::hunt) fn begin_repetition(&mut self, left: Duration) -> Option<u64> {
         let (counts, number) = (&self.hunt.counts, *self.checkpoint.to_repeat.first()?);

@@ -48,6 +48,8 @@ pub(super) struct Ledger {
     shrinking: u32,
     /// Whether a job repeats a run alone, or waits to do so.
     is_repeating: bool,
+    /// The longest time that a run to repeat has spent on waits and final checks. Other runs may need as long to end.
+    time_to_drain: Nanos,
     may_shrink: bool,
 }
 
@@ -113,6 +115,7 @@ impl Ledger {
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             shrinking: 0,
             is_repeating: false,
+            time_to_drain: 0,
             may_shrink: !time_for_shrinking.is_zero(),
             hunt,
             checkpoint,
@@ -222,7 +225,11 @@ impl Ledger {
         self.hunt.counts.add(&run.counts(&self.hunt));
         self.crash_points.learn(exploration);
         match run.confirmation {
-            Confirmation::Missing => self.checkpoint.to_repeat.push(run.number),
+            Confirmation::Missing => {
+                self.checkpoint.to_repeat.push(run.number);
+                let waited = run.times.between_episodes + run.times.final_checks;
+                self.time_to_drain = self.time_to_drain.max(waited);
+            }
             Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(verdict.outcome)),
             Confirmation::NotNeeded | Confirmation::ByEarlierFind => {}
         }

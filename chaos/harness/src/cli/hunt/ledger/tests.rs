@@ -38,6 +38,8 @@ fn add(
 enum Made {
     Plainly,
     OnFastClock,
+    /// With 10 s between its episodes.
+    WithLongWaits,
     /// As the repetition of the run with this number.
     Alone(u64),
 }
@@ -82,6 +84,7 @@ fn add_run(
         folder: &format!("runs/{number}"),
         times: HuntTimes {
             starting: to_nanos(5 * SECOND),
+            between_episodes: to_nanos(10 * SECOND) * u64::from(made == Made::WithLongWaits),
             ..HuntTimes::default()
         },
         confirmation: if (outcome, status) == UNCONFIRMED {
@@ -417,6 +420,18 @@ fn only_the_first_find_that_accuses_the_store_is_shrunk_after_the_end() {
         [0, 1, 2].map(|find| ledger.is_first_to_shrink(find)),
         [false, true, false]
     );
+}
+
+#[test]
+fn a_repetition_waits_for_the_end_only_if_the_waits_of_its_run_took_a_quarter_of_the_hunt() {
+    let is_slow = |run, planned: u32| {
+        let mut ledger = ledger();
+        ledger.hunt.planned = to_nanos(planned * SECOND);
+        add_run(&mut ledger, run, 0, true, Made::WithLongWaits);
+        ledger.is_slow_to_drain()
+    };
+    assert!(is_slow(UNCONFIRMED, 39));
+    assert!(!is_slow(UNCONFIRMED, 41) && !is_slow(PASS, 39));
 }
 
 #[test]
