@@ -97,6 +97,11 @@ impl RunErrors {
             .filter(|failed| failed.kind != FailureKind::LateStart)
     }
 
+    /// Whether this node has had an unexplained exit.
+    pub(crate) fn has_crashed(&self, node: &str) -> bool {
+        self.crashes().any(|crash| crash.node.as_deref() == Some(node))
+    }
+
     fn late_starts(&self) -> impl Iterator<Item = &FailedNode> {
         self.unexplained()
             .filter(|failed| failed.kind == FailureKind::LateStart)

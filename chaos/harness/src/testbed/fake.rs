@@ -108,8 +108,8 @@ impl Testbed for Fake {
             .collect()
     }
 
-    fn all_serve(&self, since: Nanos) -> bool {
-        self.not_serving(since).is_empty()
+    fn cluster_serves(&self, _: Nanos) -> bool {
+        true
     }
 
     fn defer_proofs(&mut self, _: bool) {}

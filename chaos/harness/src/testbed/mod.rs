@@ -168,12 +168,22 @@ pub(crate) trait Testbed {
         (0..running.len()).filter(|node| !serves(node)).collect()
     }
 
-    /// Whether every node has shown after `since` that it serves, no write is owed, and one node leads if the store has roles.
-    fn all_serve(&self, since: Nanos) -> bool {
+    /// Whether no write is owed `since` then, and one node leads if the store has roles.
+    fn cluster_serves(&self, since: Nanos) -> bool {
         let events = self.monitor().events();
         // The leader may be a node that has joined.
         let has_leader = self.leader().is_some() || self.monitor().leader_name().is_some();
-        self.not_serving(since).is_empty() && !events.owes_write(since) && (has_leader || !events.has_roles())
+        !events.owes_write(since) && (has_leader || !events.has_roles())
+    }
+
+    /// Whether the cluster and every node have shown after `since` that they serve.
+    fn all_serve(&self, since: Nanos) -> bool {
+        self.not_serving(since).is_empty() && self.cluster_serves(since)
+    }
+
+    /// Whether a node has exited without a cause, and nobody will start it again. In the simulator, a wait for it costs no time.
+    fn stays_down(&self, _node: usize) -> bool {
+        false
     }
 
     /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].

@@ -96,7 +96,7 @@ pub(crate) struct RunRecord {
     /// Whether other clusters of the same command have run on this machine meanwhile.
     #[serde(default)]
     pub(crate) had_company: bool,
-    /// The nodes that have missed the deadline after an episode, and still answered no read after the load. They were not awaited again.
+    /// The nodes that have crashed or missed the deadline after an episode, and answered no read after the load. They were not awaited again.
     #[serde(default)]
     pub(crate) overdue_nodes: Vec<String>,
     /// The first panic of a thread or task of the suite.
@@ -191,7 +191,7 @@ impl RunRecord {
             .any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
     }
 
-    /// The wait after an episode that has run out. No episode has followed it.
+    /// The wait after an episode that has run out, or was left with only crashed nodes. No episode has followed it.
     pub(crate) fn missed_wait(&self) -> Option<&record::ServiceWait> {
         self.episodes.waits.iter().find(|wait| !wait.has_ended)
     }

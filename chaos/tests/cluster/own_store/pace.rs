@@ -39,6 +39,29 @@ fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
 }
 
 #[test]
+fn a_node_that_has_crashed_is_not_awaited() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny().write(scratch.folder.path());
+    // The pause lasts beyond the exit of n1. A wait for that node would take an hour.
+    let scenario = scratch.write(
+        "name: crash\nduration: 60s\nfailover_time: 500ms\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
+         checks: { recovers_within: 1h, converges: 1h }\n\
+         episodes: [{ name: restart, times: 20, steps: [kill: { id: down, target: n1, for: 100ms }, \
+         pause: { target: n2, after: down, for: 4s }] }]",
+    );
+    let shown = printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]),
+        3,
+    );
+    assert!(
+        scratch.verdict().reason.contains("n1 had exited during the load"),
+        "{shown}"
+    );
+    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Pass);
+}
+
+#[test]
 fn a_sound_store_passes_on_a_fast_clock_and_the_verdict_names_that() {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());

@@ -210,8 +210,10 @@ impl Series {
                 .events()
                 .answers(|answers| answers.owes_reads(since))
         };
-        let has_ended = testbed.all_serve(since) && !owes_reads() && unready().is_empty();
-        if !has_ended && now < obligations.patience_ends(since) {
+        let late = (testbed.cluster_serves(since) && !owes_reads()).then(unready);
+        let has_ended = late.as_ref().is_some_and(Vec::is_empty);
+        let is_decided = late.is_some_and(|late| late.into_iter().all(|node| testbed.stays_down(node)));
+        if !is_decided && now < obligations.patience_ends(since) {
             wakeup.by(now + POLL_INTERVAL);
             return None;
         }

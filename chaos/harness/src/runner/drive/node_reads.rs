@@ -81,13 +81,16 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
-    /// After the last write: the nodes that have missed the deadline after an episode without a stall of the machine, and still answer no
-    /// read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
+    /// After the last write: the nodes that have crashed or missed the deadline after an episode without a stall of the machine, and still
+    /// answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
     pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
-        let Some(wait) = record
-            .missed_wait()
-            .filter(|wait| crate::testbed::stalled(&record.stalls, wait.from, wait.until) == 0)
-        else {
+        let is_final = |wait: &&record::ServiceWait| {
+            wait.not_serving
+                .iter()
+                .all(|node| record.errors.has_crashed(node))
+                || crate::testbed::stalled(&record.stalls, wait.from, wait.until) == 0
+        };
+        let Some(wait) = record.missed_wait().filter(is_final) else {
             return Vec::new();
         };
         // The next wait reports a client that cannot be made.

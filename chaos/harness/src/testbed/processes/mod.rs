@@ -294,6 +294,11 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         self.cluster.next_newcomer()
     }
 
+    fn stays_down(&self, node: usize) -> bool {
+        // An external node may have a supervisor.
+        !self.cluster.is_external() && !self.running()[node] && self.errors.has_crashed(&self.name(node))
+    }
+
     fn running(&self) -> Vec<bool> {
         let nodes = self.cluster.nodes().iter().enumerate();
         nodes
