@@ -106,7 +106,8 @@ impl Hunter<'_> {
             };
         };
         let supervise = async |steering: &Steering| {
-            while !*self.stop.borrow() && !(self.is_overdue() && phases.may_be_interrupted(planned.repeats)) {
+            let is_late = || self.is_overdue() && phases.may_be_interrupted(planned.repeats);
+            while !*self.stop.borrow() && !is_late() {
                 let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
                 steering.last_episode.store(is_last, Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
