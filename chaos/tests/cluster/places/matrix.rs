@@ -1,11 +1,10 @@
 //! Built-in scenarios on SSH hosts and in containers, with the reference store and with etcd.
 //!
-//! These tests need an optimised `chaos`, static or not: several unoptimised runs at once are too much for two cores.
+//! These tests need an optimised `chaos`, static or not, since the scenarios keep their load and their deadlines.
 //! `.ci/release matrix` runs them.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::thread;
 
 use reports::record::RunFolder;
 
@@ -70,10 +69,8 @@ fn unchanged_scenarios_give_the_same_verdicts_here_on_hosts_and_in_containers() 
         hosts.run(ALL, &scratches[1], &[]),
         containers.run(ALL, &scratches[2], &[]),
     ];
-    let outputs = thread::scope(|scope| {
-        let runs = runs.map(|run| scope.spawn(|| run_unchanged(run)));
-        runs.map(|run| run.join().unwrap())
-    });
+    // One after the other, since they have their deadlines.
+    let outputs = runs.map(run_unchanged);
 
     for name in UNCHANGED {
         let statuses =
