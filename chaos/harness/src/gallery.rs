@@ -232,6 +232,13 @@ impl Entry {
         }
     }
 
+    /// Whether the problem should show as a missed deadline. A crash is a liveness violation too, but other clusters do not excuse it.
+    pub(crate) fn expects_missed_deadline(&self, version: Option<&str>) -> bool {
+        self.expected.holds(version)
+            && self.problem.verdict.starts_with("liveness")
+            && !self.problem.checks.contains(&CheckName::NoCrashes)
+    }
+
     /// Whether another run follows the last of so many tries: only if the problem should have shown, and merely did not.
     pub(crate) fn is_tried_again(&self, version: Option<&str>, tries: u64, last: &Signature) -> bool {
         self.expected.holds(version) && tries < TRIES_MAX && last.is_pass()
@@ -456,6 +463,17 @@ mod tests {
             let is_liveness = cell.verdict() == Some(Outcome::Liveness.name());
             assert_eq!(is_liveness, verdict.starts_with("liveness"), "{verdict}");
         }
+    }
+
+    #[test]
+    fn only_an_expected_outage_needs_the_machine_for_itself() {
+        let entries = ENTRIES
+            .iter()
+            .filter(|entry| entry.expects_missed_deadline(Some("3.4.23")));
+        assert_eq!(
+            Vec::from_iter(entries.map(|entry| entry.included.name)),
+            ["etcd-lease-jump", "postgres-clock-jump"]
+        );
     }
 
     #[test]

@@ -126,7 +126,10 @@ fn plan(arguments: &RunArgs, one: &Selected) -> PlannedRuns {
         source,
         scenario: one.scenario.clone(),
     };
-    planned_runs(arguments, selected)
+    PlannedRuns {
+        expects_missed_deadline: one.entry.expects_missed_deadline(one.version.as_deref()),
+        ..planned_runs(arguments, selected)
+    }
 }
 
 /// Whether another try is due. `--repeat` measures how often a problem shows, so it gets none.

@@ -79,6 +79,7 @@ fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
     let entry = PlannedRuns {
         selected: recorded.scenario,
         seeds: vec![recorded.seed; times as usize],
+        expects_missed_deadline: false,
     };
     let run = RunArgs {
         out,

@@ -257,6 +257,7 @@ pub(super) fn planned_runs(arguments: &RunArgs, selected: SelectedScenario) -> P
             .map(|run| first.wrapping_add(run))
             .collect(),
         selected,
+        expects_missed_deadline: false,
     }
 }
 

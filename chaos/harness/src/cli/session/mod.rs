@@ -20,6 +20,7 @@ use tokio::sync::watch;
 
 use self::runs::{Attempt, Runs};
 use super::run::RunArgs;
+use super::scheduler::{Jobs, needs_to_be_alone};
 use super::selection::SelectedScenario;
 use super::{next_steps, print_stderr, print_stdout};
 use crate::runner::{self, Finished};
@@ -29,6 +30,14 @@ use crate::suite::{Collection, Ended};
 pub(super) struct PlannedRuns {
     pub(super) selected: SelectedScenario,
     pub(super) seeds: Vec<u64>,
+    /// Whether its runs are to miss a deadline, which would have to be confirmed alone.
+    pub(super) expects_missed_deadline: bool,
+}
+
+impl PlannedRuns {
+    fn needs_to_be_alone(&self, jobs: Option<Jobs>) -> bool {
+        self.expects_missed_deadline || needs_to_be_alone(&self.selected.scenario, jobs)
+    }
 }
 
 /// The result of all runs.

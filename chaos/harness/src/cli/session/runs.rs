@@ -18,7 +18,7 @@ use super::{FolderLayout, PlannedRuns, Retry, Session, print_warnings};
 use crate::cli::display::RunDisplay;
 use crate::cli::print_stderr;
 use crate::cli::run::{RunArgs, options};
-use crate::cli::scheduler::{Doubt, Jobs, Scheduler, Slot, needs_to_be_alone};
+use crate::cli::scheduler::{Doubt, Jobs, Scheduler, Slot};
 use crate::cli::selection::SelectedScenario;
 use crate::runner::Finished;
 use crate::testbed::wait_for_interrupt;
@@ -93,9 +93,9 @@ impl<'a> Runs<'a> {
         let arguments = session.arguments;
         let seeds = |scenario: usize| (0..entries[scenario].seeds.len()).map(move |seed| (scenario, seed));
         let plan = Vec::from_iter((0..entries.len()).flat_map(seeds));
-        let sharing = plan.iter().filter(|(scenario, _)| {
-            !needs_to_be_alone(&entries[*scenario].selected.scenario, arguments.jobs)
-        });
+        let sharing = plan
+            .iter()
+            .filter(|(scenario, _)| !entries[*scenario].needs_to_be_alone(arguments.jobs));
         Runs {
             arguments,
             place: session.place,
@@ -188,11 +188,11 @@ impl<'a> Runs<'a> {
     /// Makes the run at this position of the plan, and its retries.
     async fn tries(&self, position: usize, slot: &mut Slot<'_>) -> Vec<Attempt> {
         let (scenario, number) = self.plan[position];
-        let PlannedRuns { selected, seeds } = &self.entries[scenario];
+        let planned @ PlannedRuns { selected, seeds, .. } = &self.entries[scenario];
         if number == 0 {
             print_warnings(selected);
         }
-        if needs_to_be_alone(&selected.scenario, self.arguments.jobs) {
+        if planned.needs_to_be_alone(self.arguments.jobs) {
             slot.be_alone().await;
             if self.is_over() {
                 return Vec::new();
@@ -214,6 +214,10 @@ impl<'a> Runs<'a> {
                 .as_ref()
                 .is_ok_and(|last| (self.retry)(scenario, made, last));
             tries.push(attempt);
+            if is_tried_again {
+                // The other clusters may have spoilt the timing that the problem needs.
+                slot.be_alone().await;
+            }
             if !is_tried_again || self.is_over() {
                 return tries;
             }
