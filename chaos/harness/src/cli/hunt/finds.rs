@@ -11,7 +11,7 @@ use super::Hunter;
 use super::arguments::SHRINKING_ON_PROCESSES;
 use super::directory::{RUNS, SHRUNK};
 use super::job::{Planned, draw};
-use super::ledger::{SHRINKING_MIN, Search, accuses};
+use super::ledger::{Search, accuses};
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
 use crate::cli::shrink::{Effort, Shrinking, shrink_run, try_real_clock};
@@ -222,12 +222,11 @@ impl Hunter<'_> {
 
     /// Shrinks a new find within its share of the time, and tries it on the real clock.
     async fn shrink(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
-        // After the end of the hunt, no run begins but the first.
-        let left = self.time_left().max(self.first_run_max(find).min(SHRINKING_MIN));
+        let (left, first_run_max) = (self.time_left(), self.first_run_max(find));
         let is_last = self.stops_at_first_find();
         let is_due = self.ledger().is_to_shrink(find);
         let budget = is_due
-            .then(|| self.ledger().begin_shrinking(find, left, is_last))
+            .then(|| self.ledger().begin_shrinking(find, left, first_run_max, is_last))
             .flatten();
         let shrunk = match budget {
             Some(budget) => self.search(find, run, budget).await?,

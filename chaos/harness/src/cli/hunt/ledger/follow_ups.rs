@@ -12,7 +12,7 @@ use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
 
 /// The smallest budget for shrinking. With less, not even a simulated search makes progress.
-pub(in crate::cli::hunt) const SHRINKING_MIN: Duration = Duration::from_secs(1);
+const SHRINKING_MIN: Duration = Duration::from_secs(1);
 /// No further repetition begins once they have taken a quarter of the hunt.
 const REPEATING_DIVISOR: u64 = 4;
 
@@ -125,11 +125,12 @@ impl Ledger {
 
     /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds,
     /// and three quarters if it may be due to a fast clock. If there is no time, the find gets the reason, or keeps the result of a search
-    /// that was cut short.
+    /// that was cut short. The first run needs no time `left`, since it has `first_run_max`.
     pub(in crate::cli::hunt) fn begin_shrinking(
         &mut self,
         find: usize,
         left: Duration,
+        first_run_max: Duration,
         is_last: bool,
     ) -> Option<Duration> {
         let parts = match (accuses(self.find(find)), is_last) {
@@ -141,7 +142,7 @@ impl Ledger {
         let obstacles = [
             (!self.may_shrink, NotShrunk::TurnedOff),
             (self.hunt.error.is_some(), NotShrunk::Error),
-            (left < SHRINKING_MIN, NotShrunk::HuntOver),
+            (left.max(first_run_max) < SHRINKING_MIN, NotShrunk::HuntOver),
             (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
         ];
         let find = &mut self.hunt.finds[find];

@@ -3,6 +3,7 @@
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
+const ZERO: Duration = Duration::ZERO;
 
 /// With one situation that can be reached, and one that cannot.
 fn ledger() -> Ledger {
@@ -245,13 +246,16 @@ fn only_a_search_that_was_cut_short_is_repeated() {
     let mut before = ledger();
     for (find, is_interrupted) in [false, true].into_iter().enumerate() {
         add(&mut before, VIOLATION, find, true);
-        let budget = before.begin_shrinking(find, 100 * SECOND, false).unwrap();
+        let budget = before.begin_shrinking(find, 100 * SECOND, ZERO, false).unwrap();
         before.end_shrinking(find, search(budget, 10 * SECOND, is_interrupted));
     }
     let mut after = resumed(&before, 30 * SECOND);
     assert_eq!(after.next_left_to_shrink(), Some((1, "runs/2".to_owned())));
     assert_eq!(after.next_left_to_shrink(), None);
-    assert_eq!(after.begin_shrinking(1, 100 * SECOND, true), Some(30 * SECOND));
+    assert_eq!(
+        after.begin_shrinking(1, 100 * SECOND, ZERO, true),
+        Some(30 * SECOND)
+    );
     assert!(
         resumed(&after, 31 * SECOND).next_left_to_shrink().is_some(),
         "killed during the search"
@@ -308,11 +312,21 @@ fn runs_and_shrinking_keep_to_the_time() {
         None,
         "too short for its episodes"
     );
-    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(20 * SECOND));
+    assert_eq!(
+        ledger.begin_shrinking(0, 100 * SECOND, ZERO, false),
+        Some(20 * SECOND)
+    );
     ledger.end_shrinking(0, search(20 * SECOND, 16 * SECOND, false));
-    assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(12 * SECOND));
-    assert_eq!(ledger.begin_shrinking(0, 5 * SECOND, true), Some(5 * SECOND));
-    assert_eq!(ledger.begin_shrinking(0, Duration::ZERO, true), None);
+    assert_eq!(
+        ledger.begin_shrinking(0, 100 * SECOND, ZERO, false),
+        Some(12 * SECOND)
+    );
+    assert_eq!(
+        ledger.begin_shrinking(0, 5 * SECOND, ZERO, true),
+        Some(5 * SECOND)
+    );
+    assert_eq!(ledger.begin_shrinking(0, ZERO, 60 * SECOND, true), Some(ZERO));
+    assert_eq!(ledger.begin_shrinking(0, ZERO, ZERO, true), None);
     let why = NotShrunk::HuntOver;
     assert_eq!(ledger.hunt.finds[0].reproduction, Reproduction::NotTried { why });
 }
@@ -405,7 +419,7 @@ fn a_find_that_a_fast_clock_may_explain_leaves_most_of_the_time_for_shrinking_to
     let budgets = [LIVENESS, VIOLATION].map(|run| {
         let mut ledger = ledger();
         add_run(&mut ledger, run, 0, true, Made::OnFastClock);
-        ledger.begin_shrinking(0, 100 * SECOND, false).unwrap()
+        ledger.begin_shrinking(0, 100 * SECOND, ZERO, false).unwrap()
     });
     assert_eq!(budgets, [10 * SECOND, 20 * SECOND]);
 }
