@@ -206,7 +206,7 @@ stores:
           - allowed-anomaly allowed(not-linearizable) linearizable=not-promised
         reason: Its reads do not go through the log, so they may be stale around a change of leader.
       - scenarios: [deposed-leaders]
-        verdicts: [pass, liveness converges=liveness no_crashes=liveness nodes_serve=liveness serves_again=liveness]
+        verdicts: [pass, liveness no_crashes=liveness nodes_serve=liveness serves_again=liveness]
         reason: The demo exits with "failed to open database" if its connection to the leader is reset while it starts.
       - scenarios: [disk-full, power-loss-torn]
         verdicts: [inconclusive faults_effective=inconclusive]

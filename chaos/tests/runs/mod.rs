@@ -15,7 +15,7 @@ use chaos::proxy::FaultProxy;
 use chaos::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use record::Hunt;
+use record::{Hunt, HuntCounts};
 use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
@@ -78,9 +78,8 @@ pub(crate) fn await_find(hunt: &mut Child, folder: &Path) {
 
 /// The exit code of a hunt whose runs have all passed. A short one need not reach every situation, and is inconclusive then.
 pub(crate) fn code_of_sound_hunt(hunt: &serde_json::Value) -> i32 {
-    let mut situations = hunt["situations"].as_array().unwrap().iter();
-    let has_missed_one = situations.any(|one| one["count"] == 0 && one["unreachable"].is_null());
-    if has_missed_one { 4 } else { 0 }
+    let counts: HuntCounts = serde_json::from_value(hunt.clone()).unwrap();
+    if counts.missed().next().is_some() { 4 } else { 0 }
 }
 
 /// Asserts that the record of a run gives its whole verdict again: in another directory, without `verdict.json`, and without any variable.

@@ -181,9 +181,9 @@ pub(crate) trait Testbed {
         self.not_serving(since).is_empty() && self.cluster_serves(since)
     }
 
-    /// Whether a node has exited without a cause, and nobody will start it again. In the simulator, a wait for it costs no time.
-    fn stays_down(&self, _node: usize) -> bool {
-        false
+    /// The nodes that have exited without a cause, and that nobody will start again. In the simulator, a wait for them costs no time.
+    fn staying_down(&self) -> Vec<usize> {
+        Vec::new()
     }
 
     /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].

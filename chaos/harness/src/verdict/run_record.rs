@@ -96,7 +96,7 @@ pub(crate) struct RunRecord {
     /// Whether other clusters of the same command have run on this machine meanwhile.
     #[serde(default)]
     pub(crate) had_company: bool,
-    /// The nodes that have crashed or missed the deadline after an episode, and answered no read after the load. They were not awaited again.
+    /// The nodes that have crashed, or have missed the deadline after an episode, and answered no read after the load. They were not awaited again.
     #[serde(default)]
     pub(crate) overdue_nodes: Vec<String>,
     /// The first panic of a thread or task of the suite.

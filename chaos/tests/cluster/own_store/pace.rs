@@ -1,6 +1,7 @@
 //! What a run waits for, and what it does not wait for twice.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use record::{CheckName, CheckStatus, Hunt, Outcome, Reproduction, RunFolder, Verdict};
@@ -40,25 +41,38 @@ fn a_node_that_has_missed_its_deadline_is_accused_without_a_second_wait() {
 
 #[test]
 fn a_node_that_has_crashed_is_not_awaited() {
-    let scratch = Scratch::new();
-    let file = Variant::tiny().write(scratch.folder.path());
-    // The pause lasts beyond the exit of n1. A wait for that node would take an hour.
-    let scenario = scratch.write(
-        "name: crash\nduration: 60s\nfailover_time: 500ms\nworkload: { rate: 60/s, keys: 2, fresh_keys: 50% }\n\
-         checks: { recovers_within: 1h, converges: 1h }\n\
-         episodes: [{ name: restart, times: 20, steps: [kill: { id: down, target: n1, for: 100ms }, \
+    // Each pause lasts beyond the exit of n1.
+    for faults in [
+        "duration: 60s\nepisodes: [{ name: restart, times: 20, steps: [kill: { id: down, target: n1, for: 100ms }, \
          pause: { target: n2, after: down, for: 4s }] }]",
-    );
-    let shown = printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]),
-        3,
-    );
-    assert!(
-        scratch.verdict().reason.contains("n1 had exited during the load"),
-        "{shown}"
-    );
-    assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
-    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Pass);
+        "duration: 7s\nfaults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n2, at: 2s, for: 4s }]",
+    ] {
+        let scratch = Scratch::new();
+        let file = Variant::tiny().write(scratch.folder.path());
+        let scenario = scratch.write(&format!(
+            "name: crash\nfailover_time: 500ms\nworkload: {{ rate: 60/s, keys: 2, fresh_keys: 50% }}\n\
+             checks: {{ recovers_within: 2m, converges: 2m }}\n{faults}"
+        ));
+        let shown = printed(
+            &scratch.run(&scenario, &["--target", &file, "--with", "bugs=aborts"]),
+            3,
+        );
+        assert!(
+            scratch.verdict().reason.contains("n1 had exited during the load"),
+            "{shown}"
+        );
+        let mut waits = RunFolder::open(scratch.out())
+            .unwrap()
+            .read_episodes()
+            .unwrap()
+            .waits;
+        waits.retain(|wait| Duration::from_nanos(wait.until - wait.from) >= Duration::from_mins(2));
+        assert_eq!(waits, [], "{shown}");
+        assert_eq!(scratch.status_of("no_crashes"), CheckStatus::Liveness);
+        assert_eq!(scratch.status_of("serves_again"), CheckStatus::Liveness);
+        assert_eq!(scratch.status_of("converges"), CheckStatus::Pass);
+        assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Pass);
+    }
 }
 
 #[test]
@@ -85,39 +99,49 @@ fn a_thin_load_on_the_reference_store_goes_on_until_it_can_have_a_verdict() {
     printed(&scratch.run(&scratch.write(&without_deadlines(scenario)), &[]), 0);
 }
 
+/// A hunt from seed 1 in clusters of three nodes, which writes to the output directory of `scratch`.
+fn hunt(scratch: &Scratch, store: Variant, arguments: &[&str]) -> Command {
+    let file = store.and("episodes: { nodes: [3] }").write(scratch.folder.path());
+    let mut hunt = chaos(&["hunt", "--target", &file, "--seed", "1"]);
+    hunt.args(arguments).arg("--out").arg(scratch.out());
+    hunt
+}
+
+fn record(scratch: &Scratch) -> Hunt {
+    Hunt::read(&scratch.out()).unwrap().unwrap()
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_a_hunt_does_not_count_a_later_cluster_that_is_still_starting_at_its_end() {
+    let scratch = Scratch::new();
+    let start = r#"  starts_within: 10m
+  command: [sh, -c, 'case "$*" in */runs/2/*) touch "$0"; sleep 600;; esac; exec "$@"', '{here}/hangs', python3,"#;
+    let store = Variant::tiny().replace("  command: [python3,", start);
+    let output = hunt(&scratch, store, &["--for", "30s", "--jobs", "2"])
+        .output()
+        .unwrap();
+    assert!(scratch.folder.path().join("store/hangs").exists(), "{output:?}");
+    let runs = record(&scratch).runs;
+    assert!(!runs.is_empty(), "{output:?}");
+    assert!(
+        runs.iter()
+            .all(|run| run.number != 2 && run.outcome == Outcome::Pass),
+        "{runs:#?}"
+    );
+    assert!(!scratch.out().join("runs/2").exists());
+    scratch.wait_until_gone();
+}
+
 #[test]
 #[ignore = "needs time"]
 fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
     let scratch = Scratch::new();
-    let file = Variant::tiny()
-        .and("recovers_within: 10s\nepisodes: { nodes: [3] }")
-        .write(scratch.folder.path());
-    let mut hunt = chaos(&[
-        "hunt",
-        "--target",
-        &file,
-        "--with",
-        "bugs=closed",
-        "--jobs",
-        "2",
-        "--seed",
-        "1",
-        "--fail-fast",
-    ]);
-    let shown = printed(
-        &hunt
-            .args(["--shrink-for", "0s", "--out"])
-            .arg(scratch.out())
-            .output()
-            .unwrap(),
-        3,
-    );
-    let record: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(scratch.out().join("hunt.json")).unwrap()).unwrap();
-    let first = record["finds"][0]["folder"]
-        .as_str()
-        .and_then(|alone| alone.strip_suffix("-alone"))
-        .expect(&shown);
+    let store = Variant::tiny().and("recovers_within: 10s");
+    let arguments = ["--with=bugs=closed", "--jobs=2", "--fail-fast", "--shrink-for=0s"];
+    let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
+    let alone = &record(&scratch).finds[0].folder;
+    let first = alone.strip_suffix("-alone").expect(&shown);
     let verdict = std::fs::read_to_string(scratch.out().join(first).join("verdict.json")).unwrap();
     assert!(
         verdict.contains("other clusters ran on this machine too"),
@@ -130,16 +154,8 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
 #[ignore = "needs time"]
 fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
     let scratch = Scratch::new();
-    let file = Variant::tiny()
-        .and("episodes: { nodes: [3] }")
-        .write(scratch.folder.path());
-    let hunt = || {
-        let mut hunt = chaos(&["hunt", "--target", &file, "--with", "bugs=local-reads"]);
-        hunt.args(["--seed", "1", "--fail-fast", "--resume", "--out"])
-            .arg(scratch.out());
-        hunt
-    };
-    let record = || Hunt::read(&scratch.out()).unwrap();
+    let arguments = ["--with=bugs=local-reads", "--fail-fast", "--resume"];
+    let hunt = || hunt(&scratch, Variant::tiny(), &arguments);
     let mut first = hunt()
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -149,15 +165,11 @@ fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
     signal(&first, Signal::SIGTERM);
     first.wait().unwrap();
 
-    let mut stopped = record().unwrap();
+    let mut stopped = record(&scratch);
     stopped.duration = 100 * stopped.planned;
-    std::fs::write(
-        scratch.out().join("hunt.json"),
-        serde_json::to_vec(&stopped).unwrap(),
-    )
-    .unwrap();
+    stopped.write(&scratch.out()).unwrap();
     let shown = printed(&hunt().output().unwrap(), 1);
-    let Reproduction::Shrunk(shrunk) = &record().unwrap().finds[0].reproduction else {
+    let Reproduction::Shrunk(shrunk) = &record(&scratch).finds[0].reproduction else {
         panic!("{shown}");
     };
     assert!(shrunk.example.is_some() && shrunk.runs == 0, "{shown}");

@@ -212,7 +212,8 @@ impl Series {
         };
         let late = (testbed.cluster_serves(since) && !owes_reads()).then(unready);
         let has_ended = late.as_ref().is_some_and(Vec::is_empty);
-        let is_decided = late.is_some_and(|late| late.into_iter().all(|node| testbed.stays_down(node)));
+        let down = testbed.staying_down();
+        let is_decided = late.is_some_and(|late| late.iter().all(|node| down.contains(node)));
         if !is_decided && now < obligations.patience_ends(since) {
             wakeup.by(now + POLL_INTERVAL);
             return None;

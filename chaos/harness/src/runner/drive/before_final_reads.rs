@@ -11,7 +11,7 @@ use super::settle::{FINAL_READS_TIMEOUT, FinalReadPlan};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, node_reads};
 use crate::clients::Clients;
 use crate::scenario::Reads;
-use crate::testbed::DamageLog;
+use crate::testbed::{DamageLog, Processes};
 use crate::verdict::agreement::Comparison;
 use crate::verdict::{ClientBreak, RunRecord, replicas};
 
@@ -19,13 +19,14 @@ impl Driver<'_> {
     /// Before the final reads, which could be stale otherwise: waits for a write, and until the nodes agree.
     pub(super) async fn wait_before_final_reads(
         &self,
-        damage: &DamageLog,
+        testbed: &Processes,
         workload: &Workload,
         clients: &mut Clients,
         record: &mut RunRecord,
     ) -> Result<FinalReadPlan, Failure> {
         let (scenario, limit) = (self.run.scenario, self.timeout_after_load());
-        let mut serves = self.write_for_watches(limit, clients, record).await;
+        let damage = testbed.damage();
+        let mut serves = self.write_for_watches(testbed, limit, clients, record).await;
         if !serves && self.serves_new_client().await? {
             serves = true;
             // It is unknown when the client broke, so the break covers the whole run.

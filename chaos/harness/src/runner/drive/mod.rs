@@ -193,7 +193,6 @@ impl Driver<'_> {
         if record.missed_wait().is_some() {
             // They decide whether a node has had its time.
             record.stalls = stalls(monitor.as_ref(), testbed).await;
-            record.errors.failed_nodes = testbed.errors().failed_nodes.clone();
         }
         if !record.interrupted && self.online.halt().is_none() {
             on_event(RunEvent::Settling);

@@ -13,7 +13,7 @@ use super::settle::LAST_VALUE;
 use super::{Driver, Failure};
 use crate::scenario::{Reads, Scenario};
 use crate::store::Assumption;
-use crate::testbed::{DamageLog, Service};
+use crate::testbed::{DamageLog, Processes, Service, Testbed, stalled};
 use crate::verdict::node_reads::{KeyResponses, NodeReads, Response};
 use crate::verdict::{Round, RunRecord, Wait};
 
@@ -81,21 +81,21 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
-    /// After the last write: the nodes that have crashed or missed the deadline after an episode without a stall of the machine, and still
-    /// answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
-    pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
-        let is_final = |wait: &&record::ServiceWait| {
-            wait.not_serving
-                .iter()
-                .all(|node| record.errors.has_crashed(node))
-                || crate::testbed::stalled(&record.stalls, wait.from, wait.until) == 0
-        };
-        let Some(wait) = record.missed_wait().filter(is_final) else {
-            return Vec::new();
-        };
+    /// After the last write: the nodes that stay down, or have missed the deadline after an episode without a stall of the machine, and
+    /// still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
+    pub(super) async fn overdue_nodes(&self, testbed: &Processes, record: &RunRecord) -> Vec<String> {
+        let mut suspects = Vec::from_iter(testbed.staying_down().into_iter().map(|node| testbed.name(node)));
+        if let Some(wait) = record.missed_wait()
+            && stalled(&record.stalls, wait.from, wait.until) == 0
+        {
+            suspects.extend_from_slice(&wait.not_serving);
+        }
+        if suspects.is_empty() {
+            return suspects;
+        }
         // The next wait reports a client that cannot be made.
         let mut late = clients(self.run.scenario, &self.service).unwrap_or_default();
-        late.retain(|(node, _)| wait.not_serving.contains(node));
+        late.retain(|(node, _)| suspects.contains(node));
         let (seen, nodes) = (self.ask_for_last_write(&late).await, self.service.nodes.len());
         // In some stores, sound followers answer no reads.
         let is_out =

@@ -12,7 +12,7 @@ use super::{Driver, Failure, SETTLE_TIMEOUT, write_value};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
-use crate::testbed::{DamageLog, Processes};
+use crate::testbed::{Processes, Testbed};
 use crate::verdict::agreement::Comparison;
 use crate::verdict::{CONVERGE_TIMEOUT, RunRecord, have_converged, replicas};
 
@@ -61,7 +61,9 @@ impl Driver<'_> {
     ) -> Result<(), Failure> {
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
         // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
-        testbed.wait_until_settled(self.time_to_settle(record)).await;
+        testbed
+            .wait_until_settled(self.time_to_settle(testbed, record))
+            .await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
         let has_exact_samples = self.run.scenario.cluster.target.assumes(Assumption::ExactSamples);
@@ -72,7 +74,7 @@ impl Driver<'_> {
                 at_nodes: true,
             }
         } else {
-            self.wait_before_final_reads(damage, workload, clients, record)
+            self.wait_before_final_reads(testbed, workload, clients, record)
                 .await?
         };
         let from = self.clock.now();
@@ -101,7 +103,7 @@ impl Driver<'_> {
         }
         if has_exact_samples {
             let since = Instant::now().into();
-            if self.wait_for_convergence(from, clients, damage, record).await == Digests::Missing {
+            if self.wait_for_convergence(testbed, from, clients, record).await == Digests::Missing {
                 let limit = record.convergence_deadline(self.run.scenario).limit;
                 let readers = self.readers(damage, record)?;
                 let reads = readers.compare(&self.all_keys(workload), limit).await;
@@ -143,12 +145,12 @@ impl Driver<'_> {
     }
 
     /// What is left of the time in which the nodes are to agree on a leader. It counts from the last healing, like the deadline.
-    fn time_to_settle(&self, record: &RunRecord) -> Duration {
+    fn time_to_settle(&self, testbed: &Processes, record: &RunRecord) -> Duration {
         // A second leader would give stale final reads.
         if self.guarantees.may_fork() {
             return SETTLE_TIMEOUT;
         }
-        if record.missed_wait().is_some() {
+        if record.missed_wait().is_some() || !testbed.staying_down().is_empty() {
             return Duration::ZERO;
         }
         let healed = record.windows.iter().filter_map(|window| window.healed).max();
@@ -177,6 +179,7 @@ impl Driver<'_> {
     /// Makes the last write, and waits until every watch has delivered it. Returns whether it was acknowledged within `limit`.
     pub(super) async fn write_for_watches(
         &self,
+        testbed: &Processes,
         limit: Duration,
         clients: &mut Clients,
         record: &mut RunRecord,
@@ -184,7 +187,7 @@ impl Driver<'_> {
         let last = self.write_last(&self.client, limit).await;
         record.final_write_acknowledged = Some(last.is_some());
         if let Some(index) = last {
-            record.overdue_nodes = self.overdue_nodes(record).await;
+            record.overdue_nodes = self.overdue_nodes(testbed, record).await;
             clients
                 .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
                 .await;
@@ -195,17 +198,19 @@ impl Driver<'_> {
     /// Makes the last write, and waits until all nodes agree.
     async fn wait_for_convergence(
         &self,
+        testbed: &Processes,
         from: Nanos,
         clients: &mut Clients,
-        damage: &DamageLog,
         record: &mut RunRecord,
     ) -> Digests {
-        let serves = self.write_for_watches(FINAL_READS_TIMEOUT, clients, record).await;
+        let serves = self
+            .write_for_watches(testbed, FINAL_READS_TIMEOUT, clients, record)
+            .await;
         let within = record.convergence_limit(self.run.scenario);
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
         let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
-        let names = record.awaited(damage.sound(&names));
+        let names = record.awaited(testbed.damage().sound(&names));
         let mut writes_left = WRITES_PER_DIGEST;
         // Others may write to an external cluster, and the reference store always has a digest.
         let may_read = !self.run.is_external() && self.run.scenario.cluster.target.file().is_some();

@@ -294,9 +294,14 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         self.cluster.next_newcomer()
     }
 
-    fn stays_down(&self, node: usize) -> bool {
+    fn staying_down(&self) -> Vec<usize> {
         // An external node may have a supervisor.
-        !self.cluster.is_external() && !self.running()[node] && self.errors.has_crashed(&self.name(node))
+        if self.cluster.is_external() {
+            return Vec::new();
+        }
+        let running = self.running();
+        let stays_down = |node: &usize| !running[*node] && self.errors.has_crashed(&self.name(*node));
+        (0..running.len()).filter(stays_down).collect()
     }
 
     fn running(&self) -> Vec<bool> {
