@@ -66,7 +66,7 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
     if settled.is_some() && replicas.len() < context.events.replicas.len().min(2) {
         checks.push(CheckName::Converges.check(
             CheckStatus::Skipped,
-            "fewer than two nodes hold data that was not damaged".to_owned(),
+            "fewer than two nodes serve data that was not damaged".to_owned(),
         ));
     } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
         let converges = convergence_check(record.is_external);

@@ -150,7 +150,11 @@ impl Driver<'_> {
         if self.guarantees.may_fork() {
             return SETTLE_TIMEOUT;
         }
-        if record.missed_wait().is_some() || !testbed.staying_down().is_empty() {
+        // A cluster that lacks a node never settles, but a follower that lags would give stale final reads.
+        if !testbed.staying_down().is_empty() {
+            return SETTLE_TIME_MIN;
+        }
+        if record.missed_wait().is_some() {
             return Duration::ZERO;
         }
         let healed = record.windows.iter().filter_map(|window| window.healed).max();
