@@ -496,6 +496,16 @@ postgres/clock-jump.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   anomalies: [[stale-reads, 141]]
 
+# Two failovers lose commits, as the manual says. n3 finds a key absent that it had deleted itself, while n2 still leads too.
+postgres/failback.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes, lost_appends, isolation]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up,
+      serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 10], [lost-appends, 81], [isolation, 13]]
+
 # A finding: replication is asynchronous, so the commits of a leader that is cut off are lost.
 postgres/failover.tar.gz:
   exit_code: 0
@@ -524,6 +534,16 @@ postgres/slow-start.tar.gz:
     pass: [linearizable, lost_writes, integrity, traffic, recovers_within, serves_clients, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   says: ['EtcdConnectionFailed']
+
+# WRONG, should be 4: the run was interrupted, and failovers may lose commits. n2 acknowledges writes again from 32 s on, but no sample
+# shows it as the leader, so that failover excuses nothing.
+postgres/unseen-failback.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, isolation]
+    pass: [integrity, no_crashes, faults_effective, traffic]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, lost_appends]
+  anomalies: [[stale-reads, 26], [isolation, 28]]
 
 # Repeatable read is snapshot isolation, which allows write skew.
 postgres/write-skew.tar.gz:

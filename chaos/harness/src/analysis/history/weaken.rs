@@ -140,7 +140,8 @@ impl<'a> Seen<'a> {
                     .filter(|next| next.start() > until);
                 let overwritten = later.map(|next| next.finish()).min().unwrap_or(Nanos::MAX);
                 let mut absences = self.absences.get(key)?.iter();
-                absences.find(|absent| absent.latest() > until && absent.start() <= overwritten)?;
+                // The new leader may have found it absent before `until`.
+                absences.find(|absent| absent.latest() >= write.start() && absent.start() <= overwritten)?;
                 false
             }
         };
