@@ -158,6 +158,21 @@ fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
     }
 }
 
+/// As recorded, a delete that a failover may have lost explains why the new leader finds `k0` absent.
+#[test]
+fn a_key_that_vanishes_during_a_failover_without_a_delete_is_a_violation() {
+    let run = Unpacked::of("postgres/failback");
+    run.edit("history.jsonl", |history| {
+        let is_kept = |line: &&str| {
+            let event: Value = serde_json::from_str(line).unwrap();
+            let is_in_failovers = (47_000_000_000..74_569_000_000).contains(&event["time"].as_u64().unwrap());
+            !(event["f"] == "delete" && event["key"] == "k0" && is_in_failovers)
+        };
+        history.split_inclusive('\n').filter(is_kept).collect()
+    });
+    run.gives(&[], 1, "n3 replaced absent by v2690");
+}
+
 #[test]
 fn a_record_without_its_scenario_is_no_pass() {
     let run = Unpacked::of("etcd/locks-and-transactions");
