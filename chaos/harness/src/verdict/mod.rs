@@ -381,9 +381,7 @@ fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> i
         "other clusters ran on this machine too, and may have slowed this one down; `chaos replay` repeats the run alone".to_owned()
     });
     let overdue = record.overdue_nodes.iter().map(|node| {
-        // After a halt, the nodes are held, and it is not recorded which of them are down.
-        let is_down = record.errors.down_at_end.contains(node) || (record.halt.is_some() && record.errors.has_crashed(node));
-        let what = if is_down { "exited" } else { "missed its deadline" };
+        let what = if record.exited_nodes.contains(node) { "exited" } else { "missed its deadline" };
         format!("{node} had {what} during the load, so it was neither awaited again nor compared with the other nodes")
     });
     fast_clock.into_iter().chain(company).chain(overdue)

@@ -96,9 +96,13 @@ pub(crate) struct RunRecord {
     /// Whether other clusters of the same command have run on this machine meanwhile.
     #[serde(default)]
     pub(crate) had_company: bool,
-    /// The nodes that have crashed, or have missed the deadline after an episode, and answered no read after the load. They were not awaited again.
+    /// The nodes that have exited, or have missed the deadline after an episode, and answered no read after the load. They were not
+    /// awaited again.
     #[serde(default)]
     pub(crate) overdue_nodes: Vec<String>,
+    /// The nodes that had exited by the last write, and that nobody would start again.
+    #[serde(default)]
+    pub(crate) exited_nodes: Vec<String>,
     /// The first panic of a thread or task of the suite.
     pub(crate) panic: Option<Panic>,
     /// Periods in which the test machine itself, or one with nodes, stalled.

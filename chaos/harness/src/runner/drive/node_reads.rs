@@ -13,7 +13,7 @@ use super::settle::LAST_VALUE;
 use super::{Driver, Failure};
 use crate::scenario::{Reads, Scenario};
 use crate::store::Assumption;
-use crate::testbed::{DamageLog, Processes, Service, Testbed, stalled};
+use crate::testbed::{DamageLog, Service, stalled};
 use crate::verdict::node_reads::{KeyResponses, NodeReads, Response};
 use crate::verdict::{Round, RunRecord, Wait};
 
@@ -81,10 +81,10 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
-    /// After the last write: the nodes that stay down, or have missed the deadline after an episode without a stall of the machine, and
+    /// After the last write: the nodes that have exited, or have missed the deadline after an episode without a stall of the machine, and
     /// still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
-    pub(super) async fn overdue_nodes(&self, testbed: &Processes, record: &RunRecord) -> Vec<String> {
-        let mut suspects = Vec::from_iter(testbed.staying_down().into_iter().map(|node| testbed.name(node)));
+    pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
+        let mut suspects = record.exited_nodes.clone();
         if let Some(wait) = record.missed_wait()
             && stalled(&record.stalls, wait.from, wait.until) == 0
         {

@@ -191,7 +191,9 @@ impl Driver<'_> {
         let last = self.write_last(&self.client, limit).await;
         record.final_write_acknowledged = Some(last.is_some());
         if let Some(index) = last {
-            record.overdue_nodes = self.overdue_nodes(testbed, record).await;
+            let exited = testbed.staying_down().into_iter();
+            record.exited_nodes = exited.map(|node| testbed.name(node)).collect();
+            record.overdue_nodes = self.overdue_nodes(record).await;
             clients
                 .catch_up(index, Instant::now() + FINAL_READS_TIMEOUT)
                 .await;
