@@ -234,9 +234,20 @@ impl Entry {
 
     /// Whether the problem should show as a missed deadline. A crash is a liveness violation too, but other clusters do not excuse it.
     pub(crate) fn expects_missed_deadline(&self, version: Option<&str>) -> bool {
-        self.expected.holds(version)
-            && self.problem.verdict.starts_with("liveness")
+        self.pattern(version).outcome() == Outcome::Liveness
             && !self.problem.checks.contains(&CheckName::NoCrashes)
+    }
+
+    /// The verdict that is expected of this version.
+    fn pattern(&self, version: Option<&str>) -> Pattern {
+        if self.expected.holds(version) {
+            self.problem
+                .verdict
+                .parse()
+                .expect("a test parses all patterns of the gallery")
+        } else {
+            Pattern::pass()
+        }
     }
 
     /// Whether another run follows the last of so many tries: only if the problem should have shown, and merely did not.
@@ -247,14 +258,7 @@ impl Entry {
     /// Compares whole verdicts: nine of ten `planned` runs have to show an expected problem, and all others have to pass. Further
     /// runs are retries.
     pub(crate) fn judge(&self, version: Option<&str>, seen: &[Signature], planned: u32) -> GalleryJudgement {
-        let expected = if self.expected.holds(version) {
-            self.problem
-                .verdict
-                .parse()
-                .expect("a test parses all patterns of the gallery")
-        } else {
-            Pattern::pass()
-        };
+        let expected = self.pattern(version);
         let mismatch = seen
             .iter()
             .find(|seen| !expected.matches(seen) && !seen.is_pass());

@@ -59,6 +59,10 @@ impl Pattern {
         Pattern::bare(word(Outcome::Pass))
     }
 
+    pub(crate) fn outcome(&self) -> Outcome {
+        self.required.outcome()
+    }
+
     pub(crate) fn matches(&self, seen: &Signature) -> bool {
         let Signature { outcome, terms } = &self.required;
         seen.outcome == *outcome
