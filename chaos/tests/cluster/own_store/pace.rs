@@ -152,6 +152,24 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
 
 #[test]
 #[ignore = "needs time"]
+fn slow_a_hunt_tries_a_missed_deadline_from_a_fast_clock_on_the_real_one() {
+    let scratch = Scratch::new();
+    let store = Variant::tiny().and("recovers_within: 10s");
+    let arguments = [
+        "--with=bugs=closed",
+        "--clock-rate=2",
+        "--jobs=1",
+        "--fail-fast",
+        "--shrink-for=0s",
+    ];
+    let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
+    let fast = record(&scratch).finds.remove(0).fast_clock.expect(&shown);
+    assert!(fast.tries > 0 && fast.on_real_clock.is_some(), "{shown}");
+    scratch.wait_until_gone();
+}
+
+#[test]
+#[ignore = "needs time"]
 fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
     let scratch = Scratch::new();
     let arguments = ["--with=bugs=local-reads", "--fail-fast", "--resume"];

@@ -1,8 +1,7 @@
-//! What follows a failed run: its repetition alone, its shrinking, and its try on the real clock.
+//! What follows a failed run: its repetition alone, and its shrinking.
 
 use std::error::Error;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use record::{Episodes, NotShrunk, Outcome, Reproduction, Shrunk};
@@ -14,7 +13,7 @@ use super::job::{Planned, draw};
 use super::ledger::{Search, accuses};
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
-use crate::cli::shrink::{Effort, Shrinking, shrink_run, try_real_clock};
+use crate::cli::shrink::{Effort, Shrinking, shrink_run};
 use crate::runner::{self, Engine, SCENARIO_FILE};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
@@ -24,10 +23,6 @@ use crate::syntax::Within;
 /// Runs for each scenario while a find is shrunk.
 const TRIES_ON_PROCESSES: u32 = 2;
 const TRIES_IN_SIMULATOR: u32 = 6;
-const TRIES_ON_REAL_CLOCK: u32 = 3;
-/// The tries of a find on the real clock get an eighth of the hunt, or at least this time.
-const REAL_CLOCK_TIME_MIN: Duration = Duration::from_secs(300);
-const REAL_CLOCK_DIVISOR: u32 = 8;
 /// The last episodes before an outage that a repetition has. Every other one may be an aimed power cut.
 const LAST_EPISODES: usize = 4;
 
@@ -66,7 +61,7 @@ impl Hunter<'_> {
             let to_shrink = self.ledger().next_left_to_shrink();
             if let Some((find, run)) = to_shrink {
                 slot.begin_run();
-                self.shrink(find, &self.folder.path().join(run), slot).await?;
+                self.examine(find, &self.folder.path().join(run), slot).await?;
                 continue;
             }
             // At the end of the hunt, the other runs end anyway.
@@ -119,7 +114,7 @@ impl Hunter<'_> {
     }
 
     /// Reads a run with its failure, or says why that is not possible.
-    fn failed_run(&self, run: &Path) -> Option<(RecordedRun, Symptom)> {
+    pub(super) fn failed_run(&self, run: &Path) -> Option<(RecordedRun, Symptom)> {
         let failed = self
             .recorded(run)
             .and_then(|recorded| match recorded.symptom.clone() {
@@ -135,77 +130,8 @@ impl Hunter<'_> {
         failed.inspect_err(tell).ok()
     }
 
-    /// Tries a find from a fast clock on the real one. A deadline has to be missed there without other clusters.
-    async fn check_real_clock(
-        &self,
-        find: usize,
-        run: &Path,
-        shrunk: Option<&Scenario>,
-        slot: &mut Slot<'_>,
-    ) -> Result<(), Box<dyn Error>> {
-        if !self.ledger().find(find).needs_fast_clock() {
-            return Ok(());
-        }
-        let name = format!("{SHRUNK}/{}-real-clock", self.ledger().name_of(find));
-        let folder = self.folder.path().join(&name);
-        let is_missed_deadline = !accuses(self.ledger().find(find));
-        let has_company = slot.begin_run().has_company;
-        let (mut tries, mut failed) = (0, None);
-        // A resumed hunt may have made these tries already.
-        if self.ledger().find(find).beside_others().is_none() {
-            (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
-        }
-        if let Some(first) = failed.take_if(|_| is_missed_deadline && has_company.load(Ordering::Relaxed)) {
-            self.ledger()
-                .note_miss_beside_others(find, self.within_hunt(&first));
-        }
-        if self.ledger().find(find).beside_others().is_some() {
-            let folder = self.folder.path().join(name + "-alone");
-            slot.be_alone().await;
-            slot.begin_run();
-            (tries, failed) = self.run_on_real_clock(run, shrunk, &folder).await?;
-            slot.share();
-        }
-        let mut ledger = self.ledger();
-        ledger.note_real_clock(find, tries, failed.and_then(|run| self.within_hunt(&run)));
-        self.stop_at_violation(&mut ledger);
-        Ok(())
-    }
-
-    /// See [`try_real_clock`].
-    async fn run_on_real_clock(
-        &self,
-        run: &Path,
-        shrunk: Option<&Scenario>,
-        folder: &Path,
-    ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
-        let Some((recorded, symptom)) = self.failed_run(run) else {
-            return Ok((0, None));
-        };
-        self.clear_search(run, folder)?;
-        let effort = Effort {
-            tries: TRIES_ON_REAL_CLOCK,
-            budget: (self.arguments.time.0 / REAL_CLOCK_DIVISOR)
-                .max(REAL_CLOCK_TIME_MIN)
-                .min(self.time_until_overdue()),
-            first_run_max: Duration::ZERO,
-            is_part_of_hunt: true,
-        };
-        let tried = try_real_clock(
-            recorded,
-            &symptom,
-            shrunk.cloned(),
-            folder,
-            effort,
-            self.interrupt.clone(),
-        )
-        .await;
-        self.adopt_other_violations(run, folder)?;
-        tried
-    }
-
     /// A path as the record has it.
-    fn within_hunt(&self, path: &Path) -> Option<String> {
+    pub(super) fn within_hunt(&self, path: &Path) -> Option<String> {
         Some(path.strip_prefix(self.folder.path()).ok()?.display().to_string())
     }
 
@@ -220,22 +146,32 @@ impl Hunter<'_> {
         }
     }
 
-    /// Shrinks a new find within its share of the time, and tries it on the real clock.
-    async fn shrink(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+    /// Shrinks a new find, and tries it on the real clock. If that decides whether the store is accused, it comes first.
+    async fn examine(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+        let is_accusing = accuses(self.ledger().find(find));
+        if is_accusing {
+            let shrunk = self.shrink(find, run).await?;
+            self.check_real_clock(find, run, shrunk.as_ref(), slot).await?;
+        } else {
+            self.check_real_clock(find, run, None, slot).await?;
+            self.shrink(find, run).await?;
+        }
+        self.ledger().end_follow_up(find);
+        self.save()
+    }
+
+    /// Shrinks a find within its share of the time, unless that was done before the hunt was resumed.
+    async fn shrink(&self, find: usize, run: &Path) -> Result<Option<Scenario>, Box<dyn Error>> {
         let (left, first_run_max) = (self.time_left(), self.first_run_max(find));
         let is_last = self.stops_at_first_find();
-        let is_due = self.ledger().is_to_shrink(find);
+        let is_due = !*self.interrupt.borrow() && self.ledger().is_to_shrink(find);
         let budget = is_due
             .then(|| self.ledger().begin_shrinking(find, left, first_run_max, is_last))
             .flatten();
-        let shrunk = match budget {
-            Some(budget) => self.search(find, run, budget).await?,
-            None => None,
-        };
-        let started = Instant::now();
-        self.check_real_clock(find, run, shrunk.as_ref(), slot).await?;
-        self.ledger().end_follow_up(started.elapsed());
-        self.save()
+        match budget {
+            Some(budget) => self.search(find, run, budget).await,
+            None => Ok(None),
+        }
     }
 
     /// Returns the smallest scenario that reproduces a find, and gives the ledger the result of the search.

@@ -17,6 +17,7 @@ mod other_violations;
 mod processes;
 mod progress;
 mod reach;
+mod real_clock;
 mod start;
 
 use std::error::Error;

@@ -19,7 +19,7 @@ use crate::verdict::Exploration;
 
 /// However short the hunt is, a run may begin episodes for so many times the length of its start.
 const LOADS_PER_START: u32 = 3;
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a hunt needs of a run.
 pub(super) struct Ran {
@@ -62,7 +62,7 @@ impl Hunter<'_> {
         let confirmation = match Doubt::of(&finished) {
             _ if planned.repeats.is_some() => Confirmation::OfEarlierRun,
             None | Some(Doubt::NoVerdict) => Confirmation::NotNeeded,
-            // It is confirmed on the real clock, once it is shrunk.
+            // Its find is tried on the real clock.
             Some(_) if planned.scenario.fast_clock().is_some() && verdict.outcome == Outcome::Liveness => {
                 Confirmation::NotNeeded
             }

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -9,22 +10,25 @@ use tokio::time::Instant;
 use super::Effort;
 use super::trials::TrialRunner;
 use crate::cli::recorded_run::RecordedRun;
+use crate::runner::Steering;
 use crate::scenario::Scenario;
 use crate::shrink::episodes::starting_points;
 use crate::symptom::Symptom;
 
-/// Runs the `shrunk` scenario, or else parts of the recorded one, until one fails alike. Returns the number of runs with a verdict, and the
-/// run that has failed, which is kept in `folder`.
+/// Runs the `shrunk` scenario, or else parts of the recorded one, until one fails alike, or `steering` has asked a run for its last
+/// episode. Returns the number of runs with a verdict, and the run that has failed, which is kept in `folder`.
 pub(in crate::cli) async fn try_real_clock(
     recorded: RecordedRun,
     symptom: &Symptom,
     shrunk: Option<Scenario>,
     folder: &Path,
     effort: Effort,
+    steering: &Steering,
     interrupt: watch::Receiver<bool>,
 ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
     let (whole, until) = (recorded.scenario.scenario.clone(), Instant::now() + effort.budget);
     let mut trials = TrialRunner::new(recorded, symptom.clone(), folder.to_owned(), interrupt, effort);
+    trials.steering = steering.clone();
     let scenarios = shrunk.map_or_else(
         || starting_points(&whole, trials.suspect, trials.last_relevant),
         |shrunk| vec![shrunk],
@@ -40,6 +44,9 @@ pub(in crate::cli) async fn try_real_clock(
                 trials.decided_runs - trials.inconclusive_runs,
                 trials.finish(&scenario, example).await?,
             ));
+        }
+        if steering.last_episode.load(Ordering::Relaxed) {
+            break;
         }
     }
     let runs = trials.decided_runs - trials.inconclusive_runs;

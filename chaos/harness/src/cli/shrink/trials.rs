@@ -49,6 +49,8 @@ pub(super) struct TrialRunner {
     symptom: Symptom,
     folder: PathBuf,
     interrupt: watch::Receiver<bool>,
+    /// That of all runs.
+    pub(super) steering: Steering,
     started: Instant,
     /// See [`Effort::first_run_max`].
     first_run_max: Duration,
@@ -109,6 +111,7 @@ impl TrialRunner {
             symptom,
             folder,
             interrupt,
+            steering: Steering::default(),
             started: Instant::now(),
             first_run_max: effort.first_run_max,
             bar: (!effort.is_part_of_hunt).then(|| progress_bar(effort.budget.as_secs())),
@@ -264,7 +267,7 @@ impl TrialRunner {
             scenario,
             &options,
             stopping,
-            &Steering::default(),
+            &self.steering,
             &on_event,
         )
         .await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
 
-use super::{Ended, Ledger, accuses};
+use super::{Ended, Ledger, accuses, have_same_check, is_untried};
 use crate::cli::scheduler::Doubt;
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
@@ -56,8 +56,10 @@ impl Ledger {
         let is_first = counts.unconfirmed == self.checkpoint.to_repeat.len() as u64 && !self.has_violation();
         let has_time =
             is_first || (!left.is_zero() && counts.times.repeating < self.hunt.planned / REPEATING_DIVISOR);
-        let begins =
-            has_time && !self.is_repeating && self.shrinking == 0 && self.hunt.end == HuntEnd::Unfinished;
+        let begins = has_time
+            && !self.is_repeating
+            && self.examined.is_empty()
+            && self.hunt.end == HuntEnd::Unfinished;
         self.is_repeating |= begins;
         begins.then_some(number)
     }
@@ -87,13 +89,55 @@ impl Ledger {
 
     /// Takes a find to shrink, with the directory of its run, until [`Ledger::end_follow_up`].
     pub(in crate::cli::hunt) fn next_left_to_shrink(&mut self) -> Option<(usize, String)> {
-        // Tries on the real clock are long, and must not take all jobs.
-        let has_turn = |find: usize| self.shrinking == 0 || !self.hunt.finds[find].needs_fast_clock();
-        let find = self
-            .left_to_shrink
-            .pop_if(|find| !self.is_repeating && has_turn(*find))?;
-        self.shrinking += 1;
-        Some((find, self.hunt.finds[find].folder.clone()))
+        let waiting = self.left_to_shrink.iter().copied();
+        let find = waiting
+            .filter(|find| !self.is_repeating && self.has_turn(*find))
+            .min_by_key(|find| (self.rank_in_check(*find), *find))?;
+        self.left_to_shrink.retain(|other| *other != find);
+        self.examined.push(find);
+        Some((find, self.find(find).folder.clone()))
+    }
+
+    /// Tries on the real clock are long, and must not take all jobs. So one job has those of safety violations, and one the others.
+    fn has_turn(&self, find: usize) -> bool {
+        let find = self.find(find);
+        let is_in_the_way = |other: &Find| other.fast_clock.is_some() && other.outcome == find.outcome;
+        !find.needs_fast_clock() || !self.examined.iter().any(|other| is_in_the_way(self.find(*other)))
+    }
+
+    /// The number of earlier finds with the check of this one. They are likely to have the same cause.
+    fn rank_in_check(&self, find: usize) -> usize {
+        let earlier = self.hunt.finds[..find].iter();
+        earlier
+            .filter(|other| have_same_check(other, self.find(find)))
+            .count()
+    }
+
+    /// Whether a find is to be tried on the real clock now. The first one is worth that even if its tries no longer fit into the hunt.
+    pub(in crate::cli::hunt) fn is_to_try_on_real_clock(&self, find: usize, fits: bool) -> bool {
+        let is_from_fast_clock = |find: &Find| find.outcome != Outcome::Pass && find.fast_clock.is_some();
+        let is_first = self.hunt.finds.iter().position(is_from_fast_clock) == Some(find);
+        is_untried(self.find(find)) && self.hunt.error.is_none() && (is_first || fits)
+    }
+
+    /// A try on the real clock is to be alone, so no other follow-up begins until [`Ledger::end_confirmation`].
+    pub(in crate::cli::hunt) fn begin_confirmation(&mut self) {
+        self.is_repeating = true;
+    }
+
+    pub(in crate::cli::hunt) fn end_confirmation(&mut self) {
+        self.is_repeating = false;
+    }
+
+    /// Whether more than one job follows up on a find.
+    pub(in crate::cli::hunt) fn examines_several(&self) -> bool {
+        self.examined.len() > 1
+    }
+
+    /// Whether a try of a find counts only without other clusters: it is a missed deadline, and no find of its check is confirmed.
+    pub(in crate::cli::hunt) fn needs_run_alone(&self, find: usize) -> bool {
+        let mut finds = self.hunt.finds.iter();
+        !finds.any(|other| accuses(other) && have_same_check(other, self.find(find)))
     }
 
     /// Offers a new find to the jobs, once its run is on the disk.
@@ -176,7 +220,14 @@ impl Ledger {
     }
 
     /// Takes the number of `tries` of a find on the real clock, and the directory of the one that has `failed`.
-    pub(in crate::cli::hunt) fn note_real_clock(&mut self, find: usize, tries: u32, failed: Option<String>) {
+    pub(in crate::cli::hunt) fn note_real_clock(
+        &mut self,
+        find: usize,
+        tries: u32,
+        failed: Option<String>,
+        took: Duration,
+    ) {
+        self.hunt.counts.times.shrinking += to_nanos(took);
         if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
             fast.tries += tries;
             fast.on_real_clock = failed.or(fast.on_real_clock.take());
@@ -190,9 +241,8 @@ impl Ledger {
         }
     }
 
-    /// A job is done with its find, after this time for tries on the real clock.
-    pub(in crate::cli::hunt) fn end_follow_up(&mut self, on_real_clock: Duration) {
-        self.shrinking -= 1;
-        self.hunt.counts.times.shrinking += to_nanos(on_real_clock);
+    /// A job is done with its find.
+    pub(in crate::cli::hunt) fn end_follow_up(&mut self, find: usize) {
+        self.examined.retain(|other| *other != find);
     }
 }

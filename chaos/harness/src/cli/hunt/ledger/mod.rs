@@ -44,8 +44,8 @@ pub(super) struct Ledger {
     errors_in_a_row: u32,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
-    /// The number of jobs that follow up on a find.
-    shrinking: u32,
+    /// The finds that jobs follow up on.
+    examined: Vec<usize>,
     /// Whether a job repeats a run alone, or waits to do so.
     is_repeating: bool,
     /// The longest time that a run to repeat has spent on waits and final checks. Other runs may need as long to end.
@@ -95,25 +95,19 @@ impl Ledger {
     /// Goes on from a record, which may be new.
     pub(super) fn new(mut hunt: Hunt, time_for_shrinking: Duration) -> Ledger {
         let checkpoint = hunt.checkpoint.take().unwrap_or_default();
-        let finds = (0..hunt.finds.len()).rev();
-        let is_untried = |find: &Find| {
-            !hunt.end.is_final()
-                && find.outcome != Outcome::Pass
-                && find.fast_clock.as_ref().is_some_and(|fast| fast.tries == 0)
+        let finds = 0..hunt.finds.len();
+        let is_left = |find: &Find| {
+            checkpoint.to_shrink.contains(&find.folder) || (!hunt.end.is_final() && is_untried(find))
         };
         Ledger {
-            left_to_shrink: finds
-                .filter(|find| {
-                    checkpoint.to_shrink.contains(&hunt.finds[*find].folder) || is_untried(&hunt.finds[*find])
-                })
-                .collect(),
+            left_to_shrink: finds.filter(|find| is_left(&hunt.finds[*find])).collect(),
             crash_points: CrashPoints::of(&hunt.counts.crash_points),
             under_way: BTreeMap::new(),
             failover_times: FailoverTimes::default(),
             paces: Vec::new(),
             errors_in_a_row: 0,
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
-            shrinking: 0,
+            examined: Vec::new(),
             is_repeating: false,
             time_to_drain: 0,
             may_shrink: !time_for_shrinking.is_zero(),
@@ -174,6 +168,13 @@ impl Ledger {
     pub(super) fn end(&mut self, end: HuntEnd) {
         if self.hunt.end == HuntEnd::Unfinished {
             self.hunt.end = end;
+        }
+        for find in &mut self.hunt.finds {
+            if let Reproduction::NotTried { why } = &mut find.reproduction
+                && (*why, end) == (NotShrunk::Pending, HuntEnd::Interrupted)
+            {
+                *why = NotShrunk::Interrupted;
+            }
         }
     }
 
@@ -258,8 +259,7 @@ impl Ledger {
         }
         let keeps_data = new_find.is_some_and(|index| {
             let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
-            let is_like_it = |other: &Find| other.outcome == find.outcome && other.check == find.check;
-            find.outcome != Outcome::Pass && !earlier.iter().any(is_like_it)
+            find.outcome != Outcome::Pass && !earlier.iter().any(|other| have_same_check(other, find))
         });
         Entry {
             is_kept,
@@ -291,7 +291,11 @@ impl Ledger {
             self.hunt.counts.reached().count(),
             self.hunt.counts.missed().count(),
         );
-        let shrinking = if self.shrinking > 0 { ", shrinking" } else { "" };
+        let shrinking = if self.examined.is_empty() {
+            ""
+        } else {
+            ", shrinking"
+        };
         format!(
             "{}, {reached} of {} situations, {}{shrinking}",
             plural(self.hunt.counts.runs(), "run"),
@@ -435,6 +439,17 @@ impl Ended<'_> {
 /// Whether a find accuses the store. A deadline that was missed only on a fast clock does not.
 pub(super) fn accuses(find: &Find) -> bool {
     find.standing() >= Outcome::Liveness
+}
+
+/// Whether a violation is known only from a fast clock, and no try on the real one has had a verdict.
+fn is_untried(find: &Find) -> bool {
+    let has_no_tries = find.fast_clock.as_ref().is_some_and(|fast| fast.tries == 0);
+    find.outcome != Outcome::Pass && find.needs_fast_clock() && has_no_tries
+}
+
+/// Whether the same check has failed in the same way, in whichever episodes.
+fn have_same_check(one: &Find, other: &Find) -> bool {
+    one.outcome == other.outcome && one.check == other.check
 }
 
 pub(super) fn headline(verdict: &Verdict) -> String {

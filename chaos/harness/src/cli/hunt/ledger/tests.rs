@@ -400,7 +400,7 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         };
         add_run(&mut ledger, run, 0, true, Made::OnFastClock);
         expect(&ledger, on_fast_clock, "no run has decided it on the real clock");
-        ledger.note_real_clock(0, 3, None);
+        ledger.note_real_clock(0, 3, None, SECOND);
         expect(&ledger, on_fast_clock, "did not show in 3 runs on the real clock");
         ledger.note_miss_beside_others(0, Some("shrunk/beside".to_owned()));
         expect(&ledger, on_fast_clock, "no run alone has confirmed it");
@@ -412,6 +412,57 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         );
         expect(&ledger, run.0, "shows on the real clock too");
     }
+}
+
+/// With two missed deadlines and two safety violations from a fast clock, which wait for a job.
+fn with_finds_from_a_fast_clock() -> Ledger {
+    let mut ledger = ledger();
+    for (run, suspect) in [(VIOLATION, 0), (VIOLATION, 1), (LIVENESS, 0), (LIVENESS, 1)] {
+        let entry = add_run(&mut ledger, run, suspect, true, Made::OnFastClock);
+        ledger.offer_to_shrink(entry.new_find.unwrap());
+    }
+    ledger
+}
+
+#[test]
+fn a_missed_deadline_from_a_fast_clock_waits_for_no_safety_violation() {
+    let mut ledger = with_finds_from_a_fast_clock();
+    let take_three = |ledger: &mut Ledger| [(); 3].map(|()| Some(ledger.next_left_to_shrink()?.0));
+    assert_eq!(take_three(&mut ledger), [Some(0), Some(2), None]);
+    ledger.end_follow_up(2);
+    ledger.begin_confirmation();
+    assert_eq!(take_three(&mut ledger), [None; 3]);
+    ledger.end_confirmation();
+    assert_eq!(take_three(&mut ledger), [Some(3), None, None]);
+}
+
+#[test]
+fn only_the_first_find_from_a_fast_clock_is_tried_after_the_end() {
+    let ledger = with_finds_from_a_fast_clock();
+    let tried = |fits| [0, 2].map(|find| ledger.is_to_try_on_real_clock(find, fits));
+    assert_eq!([true, false].map(tried), [[true, true], [true, false]]);
+}
+
+#[test]
+fn an_interrupted_hunt_names_what_it_has_not_shrunk_and_repeats_no_tries() {
+    let mut before = with_finds_from_a_fast_clock();
+    before.note_real_clock(2, 3, None, SECOND);
+    before.end(HuntEnd::Interrupted);
+    let why = NotShrunk::Interrupted;
+    assert_eq!(before.find(2).reproduction, Reproduction::NotTried { why });
+    let after = resumed(&before, SECOND);
+    let finds = 0..after.hunt.finds.len();
+    assert!(finds.clone().all(|find| after.is_to_shrink(find)));
+    let to_try = finds.filter(|find| after.is_to_try_on_real_clock(*find, true));
+    assert_eq!(to_try.count(), 3);
+}
+
+#[test]
+fn a_deadline_is_tried_alone_until_a_find_of_its_check_is_confirmed() {
+    let mut ledger = with_finds_from_a_fast_clock();
+    assert_eq!([0, 3].map(|find| ledger.needs_run_alone(find)), [false, true]);
+    ledger.note_real_clock(2, 1, Some("shrunk/alone".to_owned()), SECOND);
+    assert!(!ledger.needs_run_alone(3));
 }
 
 #[test]
