@@ -67,7 +67,8 @@ impl<T> MachineFault<T> {
             fault,
             disk_stats: machine.disk.stats(),
             write_delay_total: machine.write_delay_total,
-            syncs_held: machine.syncs_held,
+            // A further stall holds the sync that waits already.
+            syncs_held: machine.syncs_held - u64::from(machine.sync_waiting),
             wrong_clock_reads: machine.wrong_clock_reads,
         }
     }

@@ -68,6 +68,13 @@ fn the_correct_store_survives_power_loss_with_lost_writes() {
 }
 
 #[test]
+fn a_stall_of_a_disk_that_stalls_already_has_its_evidence() {
+    let faults = "  - disk: { target: follower, effect: stall, at: 1s, for: 3s }\n  \
+                  - disk: { target: all, effect: stall, at: 3s, for: 500ms }\n";
+    Scratch::new().pass_in_time(&scenario("6s", faults), &[]);
+}
+
+#[test]
 fn the_correct_store_survives_disk_and_clock_faults_that_took_effect() {
     let scratch = Scratch::new();
     let scenario = scenario(

@@ -194,6 +194,12 @@ fn observed_effect(trouble: DiskFaults, counts: &DiskCounts) -> (bool, String) {
     }
     if trouble.stall {
         let (held, long) = (counts.syncs_held, total(counts.held_ns));
+        if held == 0 && counts.held_ns > 0 {
+            return (
+                true,
+                format!("syncs that had stalled before were held for {long}"),
+            );
+        }
         return (held > 0, format!("{} held for {long}", count(held, "sync")));
     }
     let (slowed, long) = (counts.slowed, total(counts.slowed_ns));
