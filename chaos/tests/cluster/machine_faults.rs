@@ -69,25 +69,33 @@ fn the_correct_store_survives_power_loss_with_lost_writes() {
 
 #[test]
 fn a_stall_of_a_disk_that_stalls_already_has_its_evidence() {
-    let faults = "  - disk: { target: follower, effect: stall, at: 1s, for: 3s }\n  \
-                  - disk: { target: all, effect: stall, at: 3s, for: 500ms }\n";
+    let faults = "  - disk: { target: n2, effect: stall, at: 1s, for: 3s }\n  \
+                  - disk: { target: n2, effect: stall, at: 3s, for: 500ms }\n";
     Scratch::new().pass_in_time(&scenario("6s", faults), &[]);
 }
 
 #[test]
 fn the_correct_store_survives_disk_and_clock_faults_that_took_effect() {
     let scratch = Scratch::new();
-    let scenario = scenario(
-        "16s",
-        "  - disk: { target: leader, effect: io-error, at: 1500ms, for: 500ms }\n  \
-         - disk: { target: leader, effect: stall, at: 4s, for: 1500ms }\n  \
-         - disk: { target: n3, effect: slow, delay: 5ms, rate: 1MB/s, at: 6s, for: 1s }\n  \
-         - disk: { target: all, effect: stall, at: 6500ms, for: 200ms }\n  \
-         - disk: { target: n2, effect: bit-flip, at: 8s, for: 200ms }\n  \
-         - clock: { target: n1, drift: 50%, at: 10s, for: 1s }\n  \
-         - clock: { target: all, jump: -5s, at: 10500ms, for: 1s }\n",
-    );
-    scratch.pass_in_time(&scenario, &[]);
+    let scenario = "
+name: machine
+duration: 120s
+failover_time: 500ms
+workload: { rate: 300/s, clients: 16 }
+episodes:
+  - { name: error, steps: [disk: { target: leader, effect: io-error, for: 500ms }] }
+  - { name: stall, steps: [disk: { target: leader, effect: stall, for: 1500ms }] }
+  - name: two-disk-faults
+    steps:
+      - disk: { id: slow, target: n3, effect: slow, delay: 5ms, rate: 1MB/s, for: 3s }
+      - disk: { target: n3, effect: stall, with: slow, for: 1s }
+  - { name: damage, steps: [disk: { target: n2, effect: bit-flip, for: 200ms }] }
+  - name: two-clock-faults
+    steps:
+      - clock: { id: drift, target: n1, drift: 50%, for: 1s }
+      - clock: { target: all, jump: -5s, with: drift, for: 2s }
+";
+    scratch.pass_in_time(scenario, &[]);
     scratch.wait_until_gone();
     let faults = faults(&scratch);
     for (fault, expected) in faults.iter().zip([
@@ -104,6 +112,7 @@ fn the_correct_store_survives_disk_and_clock_faults_that_took_effect() {
             .iter()
             .any(|evidence| evidence.what.contains(expected));
         assert!(seen, "{expected:?} is missing from {fault:#?}");
+        assert!(fault.doubt().is_none(), "{fault:#?}");
     }
     assert_eq!(faults.len(), 7);
 }
