@@ -320,7 +320,7 @@ fn finds(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>
     merged
 }
 
-/// The first runs of each shard, those of the finds in `folders`, and examples of those that decided nothing.
+/// The first runs of each shard, those of the finds in `folders`, the inconclusive ones that are kept, and examples of the other undecided ones.
 fn runs(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>) -> Vec<HuntRun> {
     let (mut runs, mut examples) = (Vec::new(), BTreeMap::<Outcome, u64>::new());
     for part in counted {
@@ -331,7 +331,8 @@ fn runs(counted: &[Part<'_>], folders: &mut BTreeMap<String, (PathBuf, String)>)
                 }
                 let seen = examples.entry(run.outcome).or_default();
                 *seen += 1;
-                *seen <= UNDECIDED_KEPT_MAX
+                // Beyond its examples, a shard keeps an inconclusive run only for a proof or a missed deadline.
+                run.outcome == Outcome::Inconclusive || *seen <= UNDECIDED_KEPT_MAX
             };
             let kept = run.folder.as_ref().filter(is_kept);
             if kept.is_some() || place < RUNS_LISTED_MAX / counted.len() {

@@ -153,19 +153,23 @@ fn slow_a_hunt_repeats_a_missed_deadline_alone_and_keeps_both_runs() {
 #[test]
 #[ignore = "needs time"]
 fn slow_a_hunt_tries_a_missed_deadline_from_a_fast_clock_on_the_real_one() {
-    let scratch = Scratch::new();
-    let store = Variant::tiny().and("recovers_within: 10s");
-    let arguments = [
-        "--with=bugs=closed",
-        "--clock-rate=2",
-        "--jobs=1",
-        "--fail-fast",
-        "--shrink-for=0s",
-    ];
-    let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
-    let fast = record(&scratch).finds.remove(0).fast_clock.expect(&shown);
-    assert!(fast.tries > 0 && fast.on_real_clock.is_some(), "{shown}");
-    scratch.wait_until_gone();
+    for jobs in ["--jobs=1", "--jobs=2"] {
+        let scratch = Scratch::new();
+        let store = Variant::tiny().and("recovers_within: 10s");
+        let arguments = [
+            "--with=bugs=closed",
+            "--clock-rate=2",
+            jobs,
+            "--fail-fast",
+            "--shrink-for=0s",
+        ];
+        let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
+        let fast = record(&scratch).finds.remove(0).fast_clock.expect(&shown);
+        assert!(fast.tries > 0 && fast.on_real_clock.is_some(), "{shown}");
+        let is_repeated = ["a try to reproduce a find", ", alone:"].map(|words| shown.contains(words));
+        assert_eq!(is_repeated, [jobs == "--jobs=2"; 2], "{shown}");
+        scratch.wait_until_gone();
+    }
 }
 
 #[test]
@@ -196,22 +200,33 @@ fn slow_the_first_find_of_a_hunt_is_shrunk_after_its_time_is_over() {
 
 #[test]
 fn shrinking_keeps_a_run_with_another_safety_violation() {
+    let faults = "duration: 2s\nfaults: [kill: { target: all, at: 1s, for: 100ms }]";
+    shrinking_keeps(faults, "bugs=forgets", Outcome::Violation);
+}
+
+#[test]
+fn shrinking_keeps_a_run_with_a_crash() {
+    // The pause lasts beyond the exit of n1.
+    let faults = "duration: 7s\nfaults: [kill: { target: n1, at: 1s, for: 100ms }, pause: { target: n2, at: 2s, for: 4s }]";
+    shrinking_keeps(faults, "bugs=aborts", Outcome::Liveness);
+}
+
+/// Shrinks a run that has this `outcome`, as if it had only missed a deadline.
+fn shrinking_keeps(faults: &str, bugs: &str, outcome: Outcome) {
     let scratch = Scratch::new();
     let file = Variant::tiny().write(scratch.folder.path());
-    let scenario = scratch.write(
-        "name: forget\nduration: 2s\nworkload: { rate: 100/s, keys: 2, fresh_keys: 50% }\n\
-         checks: { recovers_within: false, converges: false }\nfaults: [kill: { target: all, at: 1s, for: 100ms }]",
-    );
+    let scenario = scratch.write(&format!(
+        "name: other\nworkload: {{ rate: 100/s, keys: 2, fresh_keys: 50% }}\n\
+         checks: {{ recovers_within: false, converges: false }}\n{faults}"
+    ));
     printed(
-        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]),
-        1,
+        &scratch.run(&scenario, &["--target", &file, "--with", bugs]),
+        outcome.exit_code().into(),
     );
-    // As if the recorded run had only crashed.
-    let crash = CheckName::NoCrashes.check(CheckStatus::Liveness, String::new());
     let verdict = Verdict {
         outcome: Outcome::Liveness,
         reason: String::new(),
-        checks: vec![crash],
+        checks: vec![CheckName::RecoversWithin.check(CheckStatus::Liveness, String::new())],
     };
     RunFolder::open(scratch.out())
         .unwrap()
@@ -229,7 +244,7 @@ fn shrinking_keeps_a_run_with_another_safety_violation() {
         .expect(&shown)
         .1;
     let run = RunFolder::open(kept).unwrap();
-    assert_eq!(run.read_verdict().unwrap().unwrap().outcome, Outcome::Violation);
+    assert_eq!(run.read_verdict().unwrap().unwrap().outcome, outcome);
     assert_eq!(
         run.read_manifest().unwrap().unwrap().command[2],
         format!("{kept}/scenario.yaml")

@@ -11,10 +11,11 @@ use super::arguments::SHRINKING_ON_PROCESSES;
 use super::directory::{RUNS, SHRUNK};
 use super::job::{Planned, draw};
 use super::ledger::{Search, accuses};
+use super::other_violations::is_adopted_try;
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
 use crate::cli::shrink::{Effort, Shrinking, shrink_run};
-use crate::runner::{self, Engine, SCENARIO_FILE};
+use crate::runner::{self, Engine, SCENARIO_FILE, Steering};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
 use crate::symptom::Symptom;
@@ -60,7 +61,6 @@ impl Hunter<'_> {
         while !*self.interrupt.borrow() {
             let to_shrink = self.ledger().next_left_to_shrink();
             if let Some((find, run)) = to_shrink {
-                slot.begin_run();
                 self.examine(find, &self.folder.path().join(run), slot).await?;
                 continue;
             }
@@ -146,22 +146,28 @@ impl Hunter<'_> {
         }
     }
 
-    /// Shrinks a new find, and tries it on the real clock. If that decides whether the store is accused, it comes first.
-    async fn examine(&self, find: usize, run: &Path, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+    /// Shrinks a new find, and tries the result on the real clock. If that clock decides whether the store is accused, the recorded
+    /// scenario is tried there first.
+    async fn examine(&self, find: usize, run: &Path, slot: &Slot<'_>) -> Result<(), Box<dyn Error>> {
         let is_accusing = accuses(self.ledger().find(find));
-        if is_accusing {
-            let shrunk = self.shrink(find, run).await?;
-            self.check_real_clock(find, run, shrunk.as_ref(), slot).await?;
-        } else {
+        if !is_accusing {
             self.check_real_clock(find, run, None, slot).await?;
-            self.shrink(find, run).await?;
+        }
+        let shrunk = self.shrink(find, run, &slot.begin_run()).await?;
+        if is_accusing || shrunk.is_some() {
+            self.check_real_clock(find, run, shrunk.as_ref(), slot).await?;
         }
         self.ledger().end_follow_up(find);
         self.save()
     }
 
     /// Shrinks a find within its share of the time, unless that was done before the hunt was resumed.
-    async fn shrink(&self, find: usize, run: &Path) -> Result<Option<Scenario>, Box<dyn Error>> {
+    async fn shrink(
+        &self,
+        find: usize,
+        run: &Path,
+        steering: &Steering,
+    ) -> Result<Option<Scenario>, Box<dyn Error>> {
         let (left, first_run_max) = (self.time_left(), self.first_run_max(find));
         let is_last = self.stops_at_first_find();
         let is_due = !*self.interrupt.borrow() && self.ledger().is_to_shrink(find);
@@ -169,7 +175,7 @@ impl Hunter<'_> {
             .then(|| self.ledger().begin_shrinking(find, left, first_run_max, is_last))
             .flatten();
         match budget {
-            Some(budget) => self.search(find, run, budget).await,
+            Some(budget) => self.search(find, run, budget, steering).await,
             None => Ok(None),
         }
     }
@@ -180,9 +186,10 @@ impl Hunter<'_> {
         find: usize,
         run: &Path,
         budget: Duration,
+        steering: &Steering,
     ) -> Result<Option<Scenario>, Box<dyn Error>> {
         let started = Instant::now();
-        let result = self.reproduce(find, run, budget).await;
+        let result = self.reproduce(find, run, budget, steering).await;
         let failed = Reproduction::NotTried {
             why: NotShrunk::Error,
         };
@@ -237,6 +244,7 @@ impl Hunter<'_> {
         find: usize,
         run: &Path,
         budget: Duration,
+        steering: &Steering,
     ) -> Result<(Reproduction, Option<Scenario>), Box<dyn Error>> {
         let Some((mut recorded, symptom)) = self.failed_run(run) else {
             return Ok((
@@ -262,11 +270,21 @@ impl Hunter<'_> {
             budget,
             first_run_max: self.first_run_max(find),
             is_part_of_hunt: true,
+            // The deadline of a try may be a shortened one.
+            keeps_missed_deadlines: deadline.is_none() && !is_adopted_try(run),
         };
         let name = format!("{SHRUNK}/{}", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
         self.clear_search(run, &folder)?;
-        let searched = shrink_run(recorded, &symptom, &folder, effort, self.interrupt.clone()).await;
+        let searched = shrink_run(
+            recorded,
+            &symptom,
+            &folder,
+            effort,
+            steering,
+            self.interrupt.clone(),
+        )
+        .await;
         self.adopt_other_violations(run, &folder)?;
         let smallest = match searched? {
             Shrinking::Found(smallest) => smallest,

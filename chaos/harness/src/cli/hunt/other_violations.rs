@@ -1,16 +1,20 @@
-//! Makes finds of the safety violations that arise while another find is shrunk, or tried on the real clock.
+//! Makes finds of the violations that arise while another find is shrunk, or tried on the real clock.
 
 use std::error::Error;
 use std::path::Path;
 
-use record::HuntTimes;
+use record::{HuntTimes, Outcome, RunFolder};
 
 use super::Hunter;
 use super::directory::RUNS;
 use super::ledger::{Confirmation, Ended, headline};
-use crate::cli::shrink::{move_try, other_violations, remove, remove_other_violations};
+use super::processes::put_in_doubt;
+use crate::cli::recorded_run::RecordedRun;
+use crate::cli::shrink::{crash, move_try, other_violations, remove, remove_other_violations};
+use crate::runner;
 use crate::symptom::Symptom;
-use crate::verdict::Exploration;
+use crate::verdict::folder::{SavedRun, Terms};
+use crate::verdict::{CheckOptions, Exploration};
 
 impl Hunter<'_> {
     /// Removes the directory of an earlier `search` for the failure of a `run`, but not what that has found.
@@ -35,17 +39,21 @@ impl Hunter<'_> {
     /// Makes a find of a `kept` try, unless one of its check says as much.
     fn adopt(&self, run: &str, kept: &Path) -> Result<(), Box<dyn Error>> {
         let recorded = self.recorded(kept)?;
-        let (scenario, Some(verdict)) = (&recorded.scenario.scenario, recorded.folder.read_verdict()?) else {
+        let (scenario, Some(mut verdict)) = (&recorded.scenario.scenario, recorded.folder.read_verdict()?)
+        else {
             return Ok(());
         };
+        if let Some(crash) = crash(&verdict).cloned() {
+            verdict.reason = format!("{}: {}", crash.name, crash.detail);
+            verdict.checks = vec![crash];
+        }
         let is_fast = scenario.fast_clock().is_some();
-        if self.ledger().knows(&Symptom::of(&verdict), is_fast) {
+        let is_known = self.ledger().knows(&Symptom::of(&verdict), is_fast);
+        // A deadline that was missed on a fast clock is tried on the real one.
+        if is_known || (!is_fast && self.adopt_if_unconfirmed(kept, None)?) {
             return Ok(());
         }
-        let exploration = Exploration {
-            suspect: recorded.suspect(),
-            ..Exploration::default()
-        };
+        let (exploration, _) = explore(&recorded)?;
         let folder = format!(
             "{RUNS}/{run}-{}{}",
             name_of(kept),
@@ -53,7 +61,8 @@ impl Hunter<'_> {
         );
         move_try(kept, &self.folder.path().join(&folder))?;
         self.progress.tell(&format!(
-            "a variant of run {run}: NEW violation: {}",
+            "a variant of run {run}: NEW {}: {}",
+            verdict.outcome.name(),
             headline(&verdict)
         ));
         self.ledger().add_find_of_try(&Ended {
@@ -70,6 +79,73 @@ impl Hunter<'_> {
         self.stop_at_violation(&mut self.ledger());
         self.save()
     }
+
+    /// Makes a run of the hunt of a `kept` try that has missed a deadline beside other clusters, so that it is repeated alone like one.
+    /// Returns whether it has. `find` is the find from a fast clock that the try has shown on the real one.
+    pub(super) fn adopt_if_unconfirmed(
+        &self,
+        kept: &Path,
+        find: Option<usize>,
+    ) -> Result<bool, Box<dyn Error>> {
+        let recorded = self.recorded(kept)?;
+        let verdict = recorded.folder.read_verdict()?;
+        let Some(mut verdict) = verdict.filter(|verdict| verdict.outcome == Outcome::Liveness) else {
+            return Ok(false);
+        };
+        let (exploration, had_company) = explore(&recorded)?;
+        if !had_company || exploration.has_crash {
+            return Ok(false);
+        }
+        put_in_doubt(&mut verdict);
+        let number = self.ledger().new_number();
+        let folder = format!("{RUNS}/{number}");
+        let path = self.folder.path().join(&folder);
+        move_try(kept, &path)?;
+        runner::remove_data(&RunFolder::open(path)?);
+        self.progress.tell(&format!(
+            "run {number}, a try to reproduce a find: inconclusive: {}",
+            headline(&verdict)
+        ));
+        let ended = Ended {
+            number,
+            seed: recorded.seed,
+            scenario: &recorded.scenario.scenario,
+            verdict: &verdict,
+            exploration: &exploration,
+            folder: &folder,
+            // The time of a try is that of the shrinking.
+            times: HuntTimes::default(),
+            confirmation: Confirmation::Missing,
+            after: self.elapsed(),
+        };
+        {
+            let mut ledger = self.ledger();
+            ledger.add(&ended);
+            if let Some(find) = find {
+                ledger.note_miss_beside_others(find, &folder);
+            }
+        }
+        self.save().map(|()| true)
+    }
+}
+
+/// What a recorded try has explored, and whether other clusters ran beside it.
+fn explore(recorded: &RecordedRun) -> Result<(Exploration, bool), Box<dyn Error>> {
+    let mut saved = SavedRun::read(&recorded.folder, Terms::default())?;
+    let verdict = saved.judge(&CheckOptions::default()).verdict;
+    let nodes = recorded.folder.read_manifest()?.map(|manifest| manifest.nodes);
+    let exploration = Exploration::of(
+        &saved.scenario,
+        &nodes.unwrap_or_default(),
+        &saved.record,
+        &verdict,
+    );
+    Ok((exploration, saved.record.had_company))
+}
+
+/// Whether the run of a find was a try. The directories of the others are `N` and `N-alone`.
+pub(super) fn is_adopted_try(run: &Path) -> bool {
+    name_of(run).trim_end_matches("-alone").parse::<u64>().is_err()
 }
 
 fn name_of(path: &Path) -> String {

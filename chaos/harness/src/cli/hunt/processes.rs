@@ -49,6 +49,14 @@ impl Phases {
     }
 }
 
+/// Turns the verdict of a run into what a hunt counts until a run alone has failed too.
+pub(super) fn put_in_doubt(verdict: &mut Verdict) {
+    verdict.outcome = Outcome::Inconclusive;
+    verdict
+        .reason
+        .insert_str(0, "a deadline was missed beside other clusters: ");
+}
+
 impl Hunter<'_> {
     pub(super) async fn run_on_processes(
         &self,
@@ -70,10 +78,7 @@ impl Hunter<'_> {
                 Confirmation::ByEarlierFind
             }
             Some(_) => {
-                verdict.outcome = Outcome::Inconclusive;
-                verdict
-                    .reason
-                    .insert_str(0, "a deadline was missed beside other clusters: ");
+                put_in_doubt(&mut verdict);
                 Confirmation::Missing
             }
         };

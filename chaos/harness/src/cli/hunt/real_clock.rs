@@ -21,9 +21,6 @@ const TIME_DIVISOR: u32 = 8;
 /// After that time, a try has so long for its last episode and its checks.
 const OVERTIME_MAX: Duration = Duration::from_secs(600);
 
-/// The number of tries with a verdict, and the directory of the one that has failed.
-type Tries = (u32, Option<PathBuf>);
-
 impl Hunter<'_> {
     /// Does nothing for a find that the real clock has shown. A deadline has to be missed there without other clusters.
     pub(super) async fn check_real_clock(
@@ -31,65 +28,32 @@ impl Hunter<'_> {
         find: usize,
         run: &Path,
         shrunk: Option<&Scenario>,
-        slot: &mut Slot<'_>,
+        slot: &Slot<'_>,
     ) -> Result<(), Box<dyn Error>> {
         let fits = self.time_on_real_clock() <= self.time_until_overdue();
-        if !self.ledger().is_to_try_on_real_clock(find, fits) {
+        if !self
+            .ledger()
+            .is_to_try_on_real_clock(find, fits, shrunk.is_some())
+        {
             return Ok(());
         }
         let started = Instant::now();
-        let (mut tries, mut failed) = (0, None);
-        // A resumed hunt may have made these tries already.
-        if self.ledger().find(find).beside_others().is_none() {
-            let steering = slot.begin_run();
-            (tries, failed) = self
-                .run_on_real_clock(find, run, shrunk, "real-clock", &steering)
-                .await?;
-            let is_in_doubt =
-                steering.has_company.load(Ordering::Relaxed) && self.ledger().needs_run_alone(find);
-            if let Some(first) = failed.take_if(|_| is_in_doubt) {
-                self.ledger()
-                    .note_miss_beside_others(find, self.within_hunt(&first));
-            }
-        }
-        let beside_others = self.ledger().find(find).beside_others().cloned();
-        if let Some(first) = beside_others {
-            (tries, failed) = self.confirm_alone(find, run, &first, slot).await?;
+        let (tries, mut failed) = self
+            .run_on_real_clock(find, run, shrunk, &slot.begin_run())
+            .await?;
+        let needs_run_alone = self.ledger().needs_run_alone(find);
+        if let Some(example) = failed.as_ref().filter(|_| needs_run_alone)
+            && self.adopt_if_unconfirmed(example, Some(find))?
+        {
+            // The directory of the tries stays only if it has something else.
+            let _ = example.parent().map(std::fs::remove_dir);
+            failed = None;
         }
         let mut ledger = self.ledger();
         let failed = failed.and_then(|run| self.within_hunt(&run));
         ledger.note_real_clock(find, tries, failed, started.elapsed());
         self.stop_at_violation(&mut ledger);
         Ok(())
-    }
-
-    /// Repeats the `first` try, which has missed the deadline of a find beside other clusters.
-    async fn confirm_alone(
-        &self,
-        find: usize,
-        run: &Path,
-        first: &str,
-        slot: &mut Slot<'_>,
-    ) -> Result<Tries, Box<dyn Error>> {
-        let Some((recorded, _)) = self.failed_run(&self.folder.path().join(first)) else {
-            return Ok((0, None));
-        };
-        self.progress.tell(&format!(
-            "{first} has missed the deadline on the real clock too; it is repeated alone, once the other runs have ended"
-        ));
-        self.ledger().begin_confirmation();
-        // Other finds may take minutes yet, in which the remaining jobs are to go on hunting.
-        while self.ledger().examines_several() && !self.scheduler.is_closed() {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        slot.be_alone().await;
-        let scenario = Some(&recorded.scenario.scenario);
-        let tried = self
-            .run_on_real_clock(find, run, scenario, "real-clock-alone", &slot.begin_run())
-            .await;
-        slot.share();
-        self.ledger().end_confirmation();
-        tried
     }
 
     fn time_on_real_clock(&self) -> Duration {
@@ -102,9 +66,8 @@ impl Hunter<'_> {
         find: usize,
         run: &Path,
         shrunk: Option<&Scenario>,
-        suffix: &str,
         steering: &Steering,
-    ) -> Result<Tries, Box<dyn Error>> {
+    ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
         // `--fail-fast` stops a hunt at a violation, whose tries are still wanted.
         let is_accusing = accuses(self.ledger().find(find));
         let is_wanted = || is_accusing || !*self.stop.borrow();
@@ -112,7 +75,7 @@ impl Hunter<'_> {
             return Ok((0, None));
         };
         let name = self.ledger().name_of(find);
-        let folder = self.folder.path().join(format!("{SHRUNK}/{name}-{suffix}"));
+        let folder = self.folder.path().join(format!("{SHRUNK}/{name}-real-clock"));
         self.clear_search(run, &folder)?;
         let (started, time) = (Instant::now(), self.time_on_real_clock());
         let effort = Effort {
@@ -120,6 +83,7 @@ impl Hunter<'_> {
             budget: time + OVERTIME_MAX,
             first_run_max: Duration::ZERO,
             is_part_of_hunt: true,
+            keeps_missed_deadlines: true,
         };
         let supervise = async {
             while started.elapsed() < time && is_wanted() {

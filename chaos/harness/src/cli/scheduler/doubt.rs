@@ -1,6 +1,6 @@
 //! The one rule for runs that other clusters on this machine may have spoilt.
 
-use record::{CheckStatus, Outcome};
+use record::{CheckStatus, Outcome, Verdict};
 
 use crate::runner::Finished;
 
@@ -13,17 +13,24 @@ pub(in crate::cli) enum Doubt {
     NoVerdict,
 }
 
+/// The checks of an inconclusive run that have the proof of an anomaly, for which the store may not be to blame.
+pub(in crate::cli) fn doubted_proofs(verdict: &Verdict) -> impl Iterator<Item = &str> {
+    let checks = verdict
+        .checks
+        .iter()
+        .filter(|_| verdict.outcome == Outcome::Inconclusive);
+    let doubted = checks.filter(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some());
+    doubted.map(|check| check.name.as_str())
+}
+
 impl Doubt {
     /// A proof in the history is not due to other clusters, and neither is a crash.
     pub(in crate::cli) fn of(run: &Finished) -> Option<Doubt> {
         let verdict = run.verdict();
-        let mut checks = verdict.checks.iter();
-        let has_doubted_proof =
-            checks.any(|check| check.status == CheckStatus::Inconclusive && check.witness.is_some());
         match verdict.outcome {
             _ if !run.had_company || run.exploration.has_crash => None,
             Outcome::Pass | Outcome::Interrupted | Outcome::Violation => None,
-            Outcome::Inconclusive if has_doubted_proof => None,
+            Outcome::Inconclusive if doubted_proofs(verdict).next().is_some() => None,
             // The other clusters may have caused the stalls, and must not hide an outage by them.
             Outcome::Inconclusive if run.is_excused_by_stalls => Some(Doubt::MissedDeadline),
             Outcome::Liveness => Some(Doubt::MissedDeadline),

@@ -21,7 +21,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
-pub(super) use self::doubt::Doubt;
+pub(super) use self::doubt::{Doubt, doubted_proofs};
 use self::usage::{Meter, Usage};
 use super::parallel::processors;
 use crate::runner::{self, Engine, Executed, RunEvent, RunOptions, Steering};

@@ -14,7 +14,7 @@ use clap::Args;
 use record::EvidenceLevel;
 use reports::record::{DEFAULT_RUNS_ROOT, Outcome, default_run_path, unix_time_ms};
 
-pub(super) use self::other_violations::{move_try, other_violations, remove_other_violations};
+pub(super) use self::other_violations::{crash, move_try, other_violations, remove_other_violations};
 pub(super) use self::real_clock::try_real_clock;
 pub(super) use self::search::{Effort, Shrinking, shrink_run};
 use self::search::{Smallest, describe};
@@ -25,6 +25,7 @@ use super::recorded_run::RecordedRun;
 use super::store_args::SecretArgs;
 use super::trust::TrustArgs;
 use super::{print_stderr, print_stdout, usage_error};
+use crate::runner::Steering;
 use crate::scenario::Span;
 use crate::shrink::episodes;
 use crate::symptom::Symptom;
@@ -122,6 +123,7 @@ async fn shrink(
         budget: arguments.budget.0,
         first_run_max: Duration::ZERO,
         is_part_of_hunt: false,
+        keeps_missed_deadlines: true,
     };
     let original = describe(&recorded.scenario.scenario);
     let advice = recorded.planting_advice.clone().unwrap_or_else(|| {
@@ -131,7 +133,15 @@ async fn shrink(
             format!("increase --tries above {}, or --budget", arguments.tries)
         }
     });
-    let shrunk = shrink_run(recorded, &symptom, &folder, effort, interrupt.clone()).await?;
+    let shrunk = shrink_run(
+        recorded,
+        &symptom,
+        &folder,
+        effort,
+        &Steering::default(),
+        interrupt.clone(),
+    )
+    .await?;
     match &shrunk {
         Shrinking::Found(smallest) => print_stdout(if arguments.json {
             format!("{}\n", smallest.document)
@@ -150,7 +160,7 @@ async fn shrink(
     }
     for run in other_violations(&folder) {
         print_stderr(&format!(
-            "note: a run had another safety violation, and is kept in {}",
+            "note: a run had another violation, and is kept in {}",
             run.display()
         ));
     }

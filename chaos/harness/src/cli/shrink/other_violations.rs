@@ -1,10 +1,10 @@
-//! Keeps the recorded tries that violate safety otherwise than the run that is shrunk, since they may not do so again.
+//! Keeps the recorded tries that fail otherwise than the run that is shrunk, since they may not do so again.
 
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use record::{Outcome, RunFolder, Verdict, io_error};
+use record::{Check, CheckName, CheckStatus, Outcome, RunFolder, Verdict, io_error};
 
 use crate::runner::SCENARIO_FILE;
 use crate::symptom::Symptom;
@@ -12,11 +12,34 @@ use crate::symptom::Symptom;
 /// The subdirectory of a search that has one such run for each check.
 const FOLDER: &str = "other-violations";
 
-/// Where a try with this verdict belongs, if it violates safety otherwise than `sought`. Only the first one is kept there.
+/// Where a try with this verdict belongs, if it fails otherwise than `sought`. Only the first one is kept there.
 pub(super) fn destination(search: &Path, sought: &Symptom, verdict: &Verdict) -> Option<PathBuf> {
-    let is_sought = sought.outcome == Outcome::Violation && sought.shows_in(verdict);
-    let path = search.join(FOLDER).join(Symptom::of(verdict).checks.first()?);
-    (verdict.outcome == Outcome::Violation && !is_sought).then_some(path)
+    let found = Symptom::of(verdict);
+    let is_sought = sought.outcome == found.outcome && sought.shows_in(verdict);
+    let check = match crash(verdict) {
+        Some(crash) if !sought.checks.contains(&crash.name) => &crash.name,
+        _ => found
+            .checks
+            .first()
+            .filter(|_| found.is_violation() && !is_sought)?,
+    };
+    let suffix = if found.outcome == Outcome::Liveness {
+        "-liveness"
+    } else {
+        ""
+    };
+    Some(search.join(FOLDER).join(format!("{check}{suffix}")))
+}
+
+/// The check that reports a crash in a run without a safety violation. The crash may explain all deadlines that the run has missed.
+pub(in crate::cli) fn crash(verdict: &Verdict) -> Option<&Check> {
+    let is_crash =
+        |check: &&Check| check.name == CheckName::NoCrashes && check.status == CheckStatus::Liveness;
+    verdict
+        .checks
+        .iter()
+        .find(is_crash)
+        .filter(|_| verdict.outcome == Outcome::Liveness)
 }
 
 /// The runs that the search in this directory has kept.
@@ -54,13 +77,13 @@ pub(in crate::cli) fn remove_other_violations(search: &Path) -> Result<(), Strin
 
 #[cfg(test)]
 mod tests {
-    use record::CheckName::{self, Linearizable, LostWrites, RecoversWithin};
-    use record::CheckStatus::{self, Liveness, Violation};
+    use record::CheckName::{Converges, Linearizable, LostWrites, NoCrashes, RecoversWithin};
+    use record::CheckStatus::{Inconclusive, Liveness, Violation};
 
     use super::*;
 
     #[test]
-    fn only_a_safety_violation_that_is_not_sought_is_kept() {
+    fn only_a_violation_that_is_not_sought_is_kept() {
         let verdict = |checks: &[(CheckName, CheckStatus)]| {
             checker::verdict(
                 checks
@@ -69,20 +92,29 @@ mod tests {
                     .collect(),
             )
         };
-        let is_kept = |sought, found: &[_]| {
+        let place = |sought, found: &[_]| {
             destination(
                 Path::new("search"),
                 &Symptom::of(&verdict(&[sought])),
                 &verdict(found),
             )
-            .is_some()
         };
+        let is_kept = |sought, found: &[_]| place(sought, found).is_some();
         let (late, stale, lost) = (
             (RecoversWithin, Liveness),
             (Linearizable, Violation),
             (LostWrites, Violation),
         );
         assert!(is_kept(late, &[lost]) && is_kept(late, &[late, lost]) && is_kept(stale, &[lost]));
-        assert!(!is_kept(stale, &[lost, stale]) && !is_kept(stale, &[late]) && !is_kept(late, &[late]));
+        let crash = (NoCrashes, Liveness);
+        assert!(is_kept(stale, &[late]) && is_kept(late, &[crash]) && !is_kept(crash, &[late, crash]));
+        assert_eq!(place(late, &[late, crash]), place(late, &[crash]));
+        assert!(!is_kept(stale, &[lost, stale]) && !is_kept(late, &[late]));
+        assert!(!is_kept(late, &[(LostWrites, Inconclusive)]));
+        // Replicas that are late must not take the place of replicas that differ.
+        assert_ne!(
+            place(stale, &[(Converges, Liveness)]),
+            place(stale, &[(Converges, Violation)])
+        );
     }
 }

@@ -27,8 +27,14 @@ pub(in crate::cli) async fn try_real_clock(
     interrupt: watch::Receiver<bool>,
 ) -> Result<(u32, Option<PathBuf>), Box<dyn Error>> {
     let (whole, until) = (recorded.scenario.scenario.clone(), Instant::now() + effort.budget);
-    let mut trials = TrialRunner::new(recorded, symptom.clone(), folder.to_owned(), interrupt, effort);
-    trials.steering = steering.clone();
+    let mut trials = TrialRunner::new(
+        recorded,
+        symptom.clone(),
+        folder.to_owned(),
+        interrupt,
+        effort,
+        steering,
+    );
     let scenarios = shrunk.map_or_else(
         || starting_points(&whole, trials.suspect, trials.last_relevant),
         |shrunk| vec![shrunk],

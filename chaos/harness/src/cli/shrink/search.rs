@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::super::recorded_run::RecordedRun;
 use super::super::run::options;
 use super::trials::{Example, TrialRunner};
+use crate::runner::Steering;
 use crate::scenario::Scenario;
 use crate::shrink::{Answer, Plan, Rule, Schedule, episodes, smallest};
 use crate::symptom::{Rate, Symptom};
@@ -33,6 +34,8 @@ pub(in crate::cli) struct Effort {
     pub(in crate::cli) first_run_max: Duration,
     /// In a hunt, the search prints nothing, and has fewer final runs.
     pub(in crate::cli) is_part_of_hunt: bool,
+    /// Whether a run is kept that misses a deadline in another check. That takes a deadline which is the store's own.
+    pub(in crate::cli) keeps_missed_deadlines: bool,
 }
 
 /// How a search has ended.
@@ -80,6 +83,7 @@ pub(in crate::cli) async fn shrink_run(
     symptom: &Symptom,
     folder: &Path,
     effort: Effort,
+    steering: &Steering,
     interrupt: watch::Receiver<bool>,
 ) -> Result<Shrinking, Box<dyn Error>> {
     let folder = RunFolder::create(folder)?;
@@ -93,6 +97,7 @@ pub(in crate::cli) async fn shrink_run(
         folder.path().to_owned(),
         interrupt,
         effort,
+        steering,
     );
     let about = format!(
         "The smallest scenario found that reproduces the failure of {}: {symptom}.",

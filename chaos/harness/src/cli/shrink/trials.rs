@@ -50,7 +50,9 @@ pub(super) struct TrialRunner {
     folder: PathBuf,
     interrupt: watch::Receiver<bool>,
     /// That of all runs.
-    pub(super) steering: Steering,
+    steering: Steering,
+    /// See [`Effort::keeps_missed_deadlines`].
+    keeps_missed_deadlines: bool,
     started: Instant,
     /// See [`Effort::first_run_max`].
     first_run_max: Duration,
@@ -91,6 +93,7 @@ impl TrialRunner {
         folder: PathBuf,
         interrupt: watch::Receiver<bool>,
         effort: Effort,
+        steering: &Steering,
     ) -> TrialRunner {
         let has_episodes = !recorded.scenario.scenario.episodes.is_empty();
         let timeline = recorded.folder.read_timeline().ok().flatten();
@@ -111,7 +114,8 @@ impl TrialRunner {
             symptom,
             folder,
             interrupt,
-            steering: Steering::default(),
+            steering: steering.clone(),
+            keeps_missed_deadlines: effort.keeps_missed_deadlines,
             started: Instant::now(),
             first_run_max: effort.first_run_max,
             bar: (!effort.is_part_of_hunt).then(|| progress_bar(effort.budget.as_secs())),
@@ -144,7 +148,7 @@ impl TrialRunner {
             }
             self.runs += 1;
             let until = until.max(Instant::now() + std::mem::take(&mut self.first_run_max));
-            let (run, verdict, suspect, halted_at) = if self.varies_seeds {
+            let (mut run, verdict, explored, halted_at) = if self.varies_seeds {
                 let skipped = if self.takes_fresh_seeds {
                     FIRST_FRESH_SEED + self.runs
                 } else {
@@ -153,7 +157,7 @@ impl TrialRunner {
                 let seed = self.seed.wrapping_add(skipped.into());
                 self.show_progress(&format!("seed {seed}"));
                 let (verdict, explored) = sim::explore(scenario, seed, self.arguments.keep_going).await;
-                (Example { seed, folder: None }, verdict, explored.suspect, None)
+                (Example { seed, folder: None }, verdict, explored, None)
             } else {
                 let folder = self.folder.join(TRIALS_FOLDER).join(self.runs.to_string());
                 let finished = self.run_one(scenario, &folder, self.seed, until).await?;
@@ -162,20 +166,24 @@ impl TrialRunner {
                 (
                     Example { seed, folder },
                     finished.verdict().clone(),
-                    finished.exploration.suspect,
+                    finished.exploration,
                     halted_at,
                 )
             };
-            if let Some(folder) = &run.folder
+            let is_unsafe = verdict.outcome == Outcome::Violation;
+            if (is_unsafe || explored.has_crash || self.keeps_missed_deadlines)
                 && let Some(kept) = destination(&self.folder, &self.symptom, &verdict)
+                && let Some(folder) = run.folder.take()
             {
                 if kept.exists() {
-                    remove(folder)?;
+                    remove(&folder)?;
                 } else {
-                    move_try(folder, &kept)?;
+                    move_try(&folder, &kept)?;
                 }
-                // The violation may have stopped the run, so it does not count.
-                continue;
+                // A safety violation may have stopped the run, and a crash may have caused the sought failure. Neither counts.
+                if is_unsafe || self.symptom.shows_in(&verdict) {
+                    continue;
+                }
             }
             self.inconclusive_runs += u32::from(verdict.outcome == Outcome::Inconclusive);
             if verdict.outcome == Outcome::Error {
@@ -184,7 +192,7 @@ impl TrialRunner {
             }
             discard(if rate.add(&self.symptom, &verdict) {
                 self.violation_at = self.violation_at.max(halted_at);
-                self.suspect = suspect;
+                self.suspect = explored.suspect;
                 example.replace(run)
             } else {
                 Some(run)

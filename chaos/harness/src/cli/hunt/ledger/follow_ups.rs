@@ -7,6 +7,7 @@ use std::time::Duration;
 use record::{Find, HuntEnd, NotShrunk, Outcome, Reproduction};
 
 use super::{Ended, Ledger, accuses, have_same_check, is_untried};
+use crate::cli::hunt::directory::RUNS;
 use crate::cli::scheduler::Doubt;
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
@@ -23,6 +24,11 @@ pub(in crate::cli::hunt) struct Search {
     pub(in crate::cli::hunt) budget: Duration,
     pub(in crate::cli::hunt) took: Duration,
     pub(in crate::cli::hunt) is_interrupted: bool,
+}
+
+/// Whether the repetition of the run of this number decides a find.
+fn waits_for(find: &Find, number: u64) -> bool {
+    find.beside_others() == Some(&format!("{RUNS}/{number}"))
 }
 
 impl Ledger {
@@ -50,12 +56,17 @@ impl Ledger {
         self.time_to_drain > self.hunt.planned / REPEATING_DIVISOR
     }
 
-    /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`.
+    /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`, and so
+    /// is a try that decides a find.
     pub(in crate::cli::hunt) fn begin_repetition(&mut self, left: Duration) -> Option<u64> {
-        let (counts, number) = (&self.hunt.counts, *self.checkpoint.to_repeat.first()?);
-        let is_first = counts.unconfirmed == self.checkpoint.to_repeat.len() as u64 && !self.has_violation();
-        let has_time =
-            is_first || (!left.is_zero() && counts.times.repeating < self.hunt.planned / REPEATING_DIVISOR);
+        let (counts, waiting) = (&self.hunt.counts, &self.checkpoint.to_repeat);
+        let decides_find = |number: &&u64| self.hunt.finds.iter().any(|find| waits_for(find, **number));
+        let deciding = waiting.iter().find(decides_find);
+        let number = *deciding.or(waiting.first())?;
+        let is_first = counts.unconfirmed == waiting.len() as u64 && !self.has_violation();
+        let has_time = is_first
+            || deciding.is_some()
+            || (!left.is_zero() && counts.times.repeating < self.hunt.planned / REPEATING_DIVISOR);
         let begins = has_time
             && !self.is_repeating
             && self.examined.is_empty()
@@ -70,15 +81,26 @@ impl Ledger {
             return false;
         };
         self.hunt.finds[find].runs += 1;
-        self.close_repetition(number, Some(symptom.outcome));
+        self.close_repetition(number, Some(symptom));
         true
     }
 
     /// Takes what the run of this number has given `alone`, if it could run. Until then, a resumed hunt would repeat it.
-    pub(in crate::cli::hunt) fn close_repetition(&mut self, number: u64, alone: Option<Outcome>) {
+    pub(in crate::cli::hunt) fn close_repetition(&mut self, number: u64, alone: Option<&Symptom>) {
         self.checkpoint.to_repeat.retain(|other| *other != number);
-        if !Doubt::MissedDeadline.remains(alone) {
+        if !Doubt::MissedDeadline.remains(alone.map(|alone| alone.outcome)) {
             self.hunt.counts.unconfirmed = self.hunt.counts.unconfirmed.saturating_sub(1);
+        }
+        let has_failed = |find: &Find| {
+            alone.is_some_and(|alone| alone.outcome == find.outcome && alone.checks.contains(&find.check))
+        };
+        let confirmed = self
+            .hunt
+            .finds
+            .iter_mut()
+            .filter(|find| waits_for(find, number) && has_failed(find));
+        for fast in confirmed.filter_map(|find| find.fast_clock.as_mut()) {
+            fast.on_real_clock = fast.on_real_clock.take().or(fast.beside_others.take());
         }
     }
 
@@ -113,25 +135,23 @@ impl Ledger {
             .count()
     }
 
-    /// Whether a find is to be tried on the real clock now. The first one is worth that even if its tries no longer fit into the hunt.
-    pub(in crate::cli::hunt) fn is_to_try_on_real_clock(&self, find: usize, fits: bool) -> bool {
+    /// Whether a find is to be tried on the real clock now: once, and again when it `is_shrunk`. The first find is worth one time even
+    /// if its tries no longer fit into the hunt.
+    pub(in crate::cli::hunt) fn is_to_try_on_real_clock(
+        &self,
+        find: usize,
+        fits: bool,
+        is_shrunk: bool,
+    ) -> bool {
         let is_from_fast_clock = |find: &Find| find.outcome != Outcome::Pass && find.fast_clock.is_some();
         let is_first = self.hunt.finds.iter().position(is_from_fast_clock) == Some(find);
-        is_untried(self.find(find)) && self.hunt.error.is_none() && (is_first || fits)
-    }
-
-    /// A try on the real clock is to be alone, so no other follow-up begins until [`Ledger::end_confirmation`].
-    pub(in crate::cli::hunt) fn begin_confirmation(&mut self) {
-        self.is_repeating = true;
-    }
-
-    pub(in crate::cli::hunt) fn end_confirmation(&mut self) {
-        self.is_repeating = false;
-    }
-
-    /// Whether more than one job follows up on a find.
-    pub(in crate::cli::hunt) fn examines_several(&self) -> bool {
-        self.examined.len() > 1
+        let find = self.find(find);
+        let is_due = if is_untried(find) {
+            is_first || fits
+        } else {
+            is_shrunk && fits && find.needs_fast_clock() && find.beside_others().is_none()
+        };
+        is_due && self.hunt.error.is_none()
     }
 
     /// Whether a try of a find counts only without other clusters: it is a missed deadline, and no find of its check is confirmed.
@@ -234,10 +254,10 @@ impl Ledger {
         }
     }
 
-    /// Takes the directory of a try of a find that has missed its deadline on the real clock, but beside other clusters.
-    pub(in crate::cli::hunt) fn note_miss_beside_others(&mut self, find: usize, run: Option<String>) {
+    /// Takes a `run` that has missed the deadline of a find on the real clock, but beside other clusters. Its repetition decides the find.
+    pub(in crate::cli::hunt) fn note_miss_beside_others(&mut self, find: usize, run: &str) {
         if let Some(fast) = &mut self.hunt.finds[find].fast_clock {
-            fast.beside_others = run;
+            fast.beside_others = Some(run.to_owned());
         }
     }
 

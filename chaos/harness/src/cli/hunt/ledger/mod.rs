@@ -4,7 +4,7 @@ mod follow_ups;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use record::format::{count, plural};
@@ -17,13 +17,14 @@ use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_h
 pub(super) use self::follow_ups::Search;
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
+use crate::cli::scheduler::doubted_proofs;
 use crate::scenario::{Generator, Scenario};
 use crate::symptom::Symptom;
 use crate::syntax::to_nanos;
 use crate::verdict::Exploration;
 
 /// The hunt ends after this many errors in a row, since the next run would end the same way.
-const ERRORS_IN_A_ROW_MAX: u32 = 3;
+const ERRORS_IN_A_ROW_MAX: usize = 3;
 /// The shortest load that is worth a run, in multiples of `T`: the quiet phase and an episode.
 const LOAD_MIN: u32 = 8;
 const PACES_MAX: usize = 5;
@@ -41,7 +42,10 @@ pub(super) struct Ledger {
     pub(super) failover_times: FailoverTimes,
     /// What [`Ledger::learn_pace`] has taken, the latest first.
     paces: Vec<(Nanos, Nanos)>,
-    errors_in_a_row: u32,
+    /// When each of the last runs ended, if they have ended with errors one after the other.
+    errors_in_a_row: Vec<Duration>,
+    /// The checks for which a run with an inconclusive proof is kept.
+    doubted_checks: BTreeSet<String>,
     /// What is neither spent nor reserved of the time for shrinking.
     time_for_shrinking: Duration,
     /// The finds that jobs follow up on.
@@ -105,7 +109,8 @@ impl Ledger {
             under_way: BTreeMap::new(),
             failover_times: FailoverTimes::default(),
             paces: Vec::new(),
-            errors_in_a_row: 0,
+            errors_in_a_row: Vec::new(),
+            doubted_checks: BTreeSet::new(),
             time_for_shrinking: time_for_shrinking.saturating_sub(Duration::from_nanos(checkpoint.shrinking)),
             examined: Vec::new(),
             is_repeating: false,
@@ -122,13 +127,18 @@ impl Ledger {
             return None;
         }
         let number = if self.checkpoint.open_runs.is_empty() {
-            self.checkpoint.started_runs += 1;
-            self.checkpoint.started_runs
+            self.new_number()
         } else {
             self.checkpoint.open_runs.remove(0)
         };
         self.under_way.insert(number, now);
         Some((number, self.hunt.seed.wrapping_add(number).wrapping_sub(1)))
+    }
+
+    /// A number that no run has had.
+    pub(super) fn new_number(&mut self) -> u64 {
+        self.checkpoint.started_runs += 1;
+        self.checkpoint.started_runs
     }
 
     /// The part of the time that is left for the load of a run on processes, if that is worth a run.
@@ -216,44 +226,41 @@ impl Ledger {
         let outcome = run.verdict.outcome;
         let is_example =
             !is_decided(outcome) && self.hunt.counts.runs_with(|other| other == outcome) < UNDECIDED_KEPT_MAX;
-        is_example || run.confirmation == Confirmation::Missing || self.find_of(run).is_some_and(is_new)
+        let has_new_proof = doubted_proofs(run.verdict).any(|check| !self.doubted_checks.contains(check));
+        is_example
+            || has_new_proof
+            || run.confirmation == Confirmation::Missing
+            || self.find_of(run).is_some_and(is_new)
     }
 
     pub(super) fn add(&mut self, run: &Ended<'_>) -> Entry {
         let (verdict, exploration) = (run.verdict, run.exploration);
         let is_kept = self.would_keep(run);
-        self.under_way.remove(&run.number);
+        let began = self.under_way.remove(&run.number);
         self.hunt.counts.add(&run.counts(&self.hunt));
         self.crash_points.learn(exploration);
+        // A simulated run has no times, and neither has a try.
+        if let Some(time) = exploration.failover_time.filter(|_| run.times.starting > 0) {
+            if run.has_verdict() {
+                self.learn_pace(run.times.starting + run.times.final_checks, to_nanos(time));
+            }
+            if run.scenario.failover_time.is_none() {
+                self.failover_times.add(run.scenario, time);
+            }
+        }
+        self.count_error(run, began);
+        self.doubted_checks
+            .extend(doubted_proofs(verdict).map(str::to_owned));
+        let new_find = self.find_of(run).and_then(|find| self.add_find(find));
         match run.confirmation {
             Confirmation::Missing => {
                 self.checkpoint.to_repeat.push(run.number);
                 let waited = run.times.between_episodes + run.times.final_checks;
                 self.time_to_drain = self.time_to_drain.max(waited);
             }
-            Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(verdict.outcome)),
+            Confirmation::OfEarlierRun => self.close_repetition(run.number, Some(&Symptom::of(verdict))),
             Confirmation::NotNeeded | Confirmation::ByEarlierFind => {}
         }
-        if let Some(time) = exploration.failover_time.filter(|_| run.has_verdict()) {
-            self.learn_pace(run.times.starting + run.times.final_checks, to_nanos(time));
-        }
-        // A simulated run has no times.
-        let has_measured = run.scenario.failover_time.is_none() && run.times.starting > 0;
-        if let Some(time) = exploration.failover_time.filter(|_| has_measured) {
-            self.failover_times.add(run.scenario, time);
-        }
-        self.errors_in_a_row = if verdict.outcome == Outcome::Error {
-            self.errors_in_a_row + 1
-        } else {
-            0
-        };
-        if self.errors_in_a_row == ERRORS_IN_A_ROW_MAX {
-            self.fail(format!(
-                "{}\n{ERRORS_IN_A_ROW_MAX} runs in a row ended with an error",
-                verdict.reason
-            ));
-        }
-        let new_find = self.find_of(run).and_then(|find| self.add_find(find));
         if is_kept || self.hunt.runs.len() < RUNS_LISTED_MAX {
             self.hunt.runs.push(run.listed(is_kept));
         }
@@ -265,6 +272,24 @@ impl Ledger {
             is_kept,
             keeps_data,
             new_find,
+        }
+    }
+
+    /// Ends the hunt after too many errors in a row. Those of runs that overlap count as one, since one overload may have caused them.
+    fn count_error(&mut self, run: &Ended<'_>, began: Option<Duration>) {
+        let overlaps = began
+            .zip(self.errors_in_a_row.last())
+            .is_some_and(|(began, last)| began < *last);
+        if run.verdict.outcome != Outcome::Error {
+            self.errors_in_a_row.clear();
+        } else if !overlaps {
+            self.errors_in_a_row.push(run.after);
+        }
+        if self.errors_in_a_row.len() == ERRORS_IN_A_ROW_MAX {
+            self.fail(format!(
+                "{}\n{ERRORS_IN_A_ROW_MAX} runs in a row ended with an error",
+                run.verdict.reason
+            ));
         }
     }
 
@@ -291,13 +316,13 @@ impl Ledger {
             self.hunt.counts.reached().count(),
             self.hunt.counts.missed().count(),
         );
-        let shrinking = if self.examined.is_empty() {
+        let examining = if self.examined.is_empty() {
             ""
         } else {
-            ", shrinking"
+            ", reproducing"
         };
         format!(
-            "{}, {reached} of {} situations, {}{shrinking}",
+            "{}, {reached} of {} situations, {}{examining}",
             plural(self.hunt.counts.runs(), "run"),
             reached + missed,
             count(self.hunt.finds.len(), "find")

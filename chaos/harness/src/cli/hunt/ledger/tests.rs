@@ -43,6 +43,11 @@ enum Made {
     WithLongWaits,
     /// As the repetition of the run with this number.
     Alone(u64),
+    /// As a try of this find on the real clock.
+    AsTryOf(usize),
+    /// From this second of the hunt to the next.
+    At(u32),
+    WithProof,
 }
 
 fn add_run(
@@ -58,20 +63,32 @@ fn add_run(
         episode("one"),
         episode("two")
     );
+    let began = if let Made::At(second) = made {
+        second * SECOND
+    } else {
+        ZERO
+    };
     let (number, seed) = match made {
         Made::Alone(number) => (number, 0),
-        _ => ledger.next_run(Duration::ZERO).unwrap(),
+        Made::AsTryOf(_) => (ledger.new_number(), 0),
+        _ => ledger.next_run(began).unwrap(),
     };
+    let mut check = CheckName::Linearizable.check(status, String::new());
+    check.witness = (made == Made::WithProof).then(|| record::Witness {
+        key: "k".to_owned(),
+        sentence: String::new(),
+        operations: Vec::new(),
+    });
     let mut scenario = Scenario::parse("a.yaml", &text).unwrap();
     scenario.clock_rate = (made == Made::OnFastClock).then(|| 6.into());
-    ledger.add(&Ended {
+    let run = &Ended {
         number,
         seed,
         scenario: &scenario,
         verdict: &Verdict {
             outcome,
             reason: format!("{}\ndetail", outcome.name()),
-            checks: vec![CheckName::Linearizable.check(status, String::new())],
+            checks: vec![check],
         },
         exploration: &Exploration {
             situations: reaches.then_some(("possible", 2)).into_iter().collect(),
@@ -95,8 +112,13 @@ fn add_run(
         } else {
             Confirmation::NotNeeded
         },
-        after: SECOND,
-    })
+        after: began + SECOND,
+    };
+    let entry = ledger.add(run);
+    if let Made::AsTryOf(find) = made {
+        ledger.note_miss_beside_others(find, run.folder);
+    }
+    entry
 }
 
 fn search(budget: Duration, took: Duration, is_interrupted: bool) -> Search {
@@ -402,10 +424,10 @@ fn a_deadline_that_was_missed_on_a_fast_clock_accuses_only_with_the_real_one() {
         expect(&ledger, on_fast_clock, "no run has decided it on the real clock");
         ledger.note_real_clock(0, 3, None, SECOND);
         expect(&ledger, on_fast_clock, "did not show in 3 runs on the real clock");
-        ledger.note_miss_beside_others(0, Some("shrunk/beside".to_owned()));
+        ledger.note_miss_beside_others(0, "runs/9");
         expect(&ledger, on_fast_clock, "no run alone has confirmed it");
-        expect(&ledger, on_fast_clock, "shrunk/beside/report.html");
-        assert!(ledger.record(SECOND).paths().any(|path| path == "shrunk/beside"));
+        expect(&ledger, on_fast_clock, "runs/9/report.html");
+        assert!(ledger.record(SECOND).paths().any(|path| path == "runs/9"));
         assert_eq!(
             [(); 2].map(|()| add(&mut ledger, run, 0, true).is_kept),
             [true, false]
@@ -430,17 +452,81 @@ fn a_missed_deadline_from_a_fast_clock_waits_for_no_safety_violation() {
     let take_three = |ledger: &mut Ledger| [(); 3].map(|()| Some(ledger.next_left_to_shrink()?.0));
     assert_eq!(take_three(&mut ledger), [Some(0), Some(2), None]);
     ledger.end_follow_up(2);
-    ledger.begin_confirmation();
-    assert_eq!(take_three(&mut ledger), [None; 3]);
-    ledger.end_confirmation();
     assert_eq!(take_three(&mut ledger), [Some(3), None, None]);
 }
 
 #[test]
 fn only_the_first_find_from_a_fast_clock_is_tried_after_the_end() {
     let ledger = with_finds_from_a_fast_clock();
-    let tried = |fits| [0, 2].map(|find| ledger.is_to_try_on_real_clock(find, fits));
+    let tried = |fits| [0, 2].map(|find| ledger.is_to_try_on_real_clock(find, fits, false));
     assert_eq!([true, false].map(tried), [[true, true], [true, false]]);
+}
+
+#[test]
+fn a_shrunk_scenario_is_tried_on_the_real_clock_unless_the_recorded_one_has_failed_there() {
+    let mut ledger = with_finds_from_a_fast_clock();
+    ledger.note_real_clock(1, 1, Some("shrunk/example".to_owned()), SECOND);
+    ledger.note_real_clock(2, 3, None, SECOND);
+    ledger.note_real_clock(3, 1, None, SECOND);
+    add_run(&mut ledger, UNCONFIRMED, 1, true, Made::AsTryOf(3));
+    let tried = |fits| [1, 2, 3].map(|find| ledger.is_to_try_on_real_clock(find, fits, true));
+    assert_eq!([true, false].map(tried), [[false, true, false], [false; 3]]);
+}
+
+#[test]
+fn a_try_that_has_missed_its_deadline_beside_others_is_decided_by_its_repetition() {
+    // The repetition fails during another episode than the find.
+    for (alone, accuses_store) in [(LIVENESS, true), (PASS, false)] {
+        let mut before = ledger();
+        add_run(&mut before, LIVENESS, 0, true, Made::OnFastClock);
+        add_run(&mut before, UNCONFIRMED, 0, true, Made::AsTryOf(0));
+        let mut after = resumed(&before, SECOND);
+        assert!(!after.has_violation());
+        assert_eq!(after.begin_repetition(ZERO), Some(2));
+        add_run(&mut after, alone, 1, true, Made::Alone(2));
+        let find = after.find(0);
+        assert_eq!(
+            (accuses(find), find.beside_others().is_none()),
+            (accuses_store, accuses_store)
+        );
+        assert_eq!(after.next_run(SECOND), Some((3, 103)));
+    }
+}
+
+#[test]
+fn the_first_inconclusive_proof_of_a_check_is_kept_after_any_number_of_inconclusive_runs() {
+    let mut ledger = ledger();
+    for _ in 0..UNDECIDED_KEPT_MAX {
+        add(&mut ledger, SAFETY_ONLY, 0, true);
+    }
+    let kept = [Made::Plainly, Made::WithProof, Made::WithProof]
+        .map(|made| add_run(&mut ledger, INCONCLUSIVE, 0, true, made).is_kept);
+    assert_eq!(kept, [false, true, false]);
+}
+
+#[test]
+fn errors_end_a_hunt_only_if_their_runs_came_one_after_the_other() {
+    for (runs, end) in [
+        (&[(ERROR, 0), (ERROR, 1), (ERROR, 2)][..], HuntEnd::Error),
+        (
+            &[(ERROR, 0), (ERROR, 0), (ERROR, 0), (ERROR, 1)],
+            HuntEnd::Unfinished,
+        ),
+        (
+            &[(ERROR, 0), (ERROR, 0), (ERROR, 1), (ERROR, 1), (ERROR, 2)],
+            HuntEnd::Error,
+        ),
+        (
+            &[(ERROR, 0), (ERROR, 1), (PASS, 2), (ERROR, 3)],
+            HuntEnd::Unfinished,
+        ),
+    ] {
+        let mut ledger = ledger();
+        for (run, second) in runs {
+            add_run(&mut ledger, *run, 0, true, Made::At(*second));
+        }
+        assert_eq!(ledger.hunt.end, end, "{runs:?}");
+    }
 }
 
 #[test]
@@ -453,7 +539,7 @@ fn an_interrupted_hunt_names_what_it_has_not_shrunk_and_repeats_no_tries() {
     let after = resumed(&before, SECOND);
     let finds = 0..after.hunt.finds.len();
     assert!(finds.clone().all(|find| after.is_to_shrink(find)));
-    let to_try = finds.filter(|find| after.is_to_try_on_real_clock(*find, true));
+    let to_try = finds.filter(|find| after.is_to_try_on_real_clock(*find, true, false));
     assert_eq!(to_try.count(), 3);
 }
 
