@@ -67,7 +67,8 @@ node:
         cp --archive --no-target-directory "$first" "$data"
         exec sed -i 's/^safe_to_bootstrap: 1$/safe_to_bootstrap: 0/' "$data/grastate.dat"
       fi
-      mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db --datadir="$data" >/dev/null
+      # Any MariaDB that starts deletes the temporary tables in its `tmpdir`, also those of another cluster.
+      mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db --datadir="$data" --tmpdir="$data" >/dev/null
       sh "$folder/start.sh" "$folder" "$data" --wsrep-new-cluster "$@" &
       until mariadb --no-defaults -h {host} -P {sql.port} -u root -e "SHOW STATUS LIKE 'wsrep_ready'" 2>/dev/null | grep -q ON; do
         kill -0 $! 2>/dev/null

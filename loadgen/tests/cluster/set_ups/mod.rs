@@ -226,7 +226,7 @@ set_ups! {
 
     mariadb_without_galera, "needs mariadbd (Debian: mariadb-server)": SetUp {
         servers: &[
-            r#"O="--no-defaults --datadir=$PWD/data --user=$(id -un)"
+            r#"O="--no-defaults --datadir=$PWD/data --tmpdir=$PWD --user=$(id -un)"
             mariadb-install-db $O --auth-root-authentication-method=normal --skip-test-db
             exec mariadbd $O --bind-address=127.0.0.1 --port=$PORT --socket= --innodb-flush-log-at-trx-commit=0"#,
         ],

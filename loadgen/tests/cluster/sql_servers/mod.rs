@@ -137,6 +137,8 @@ impl Data {
         let mut command = self.program("mysql", name);
         command
             .arg("--no-defaults")
+            // Any MariaDB that starts deletes the temporary tables in its `tmpdir`.
+            .arg(format!("--tmpdir={}", self.folder.path().display()))
             .arg(format!("--datadir={}", self.path().display()));
         command
     }
