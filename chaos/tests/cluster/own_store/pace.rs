@@ -164,8 +164,13 @@ fn slow_a_hunt_tries_a_missed_deadline_from_a_fast_clock_on_the_real_one() {
             "--shrink-for=0s",
         ];
         let shown = printed(&hunt(&scratch, store, &arguments).output().unwrap(), 3);
-        let fast = record(&scratch).finds.remove(0).fast_clock.expect(&shown);
-        assert!(fast.tries > 0 && fast.on_real_clock.is_some(), "{shown}");
+        let finds = record(&scratch).finds;
+        let mut from_fast_clock = finds.iter().filter_map(|find| find.fast_clock.as_ref());
+        assert!(from_fast_clock.any(|fast| fast.tries > 0), "{shown}");
+        // A try that fails another check than its find becomes a find itself.
+        let accusing = finds[0].on_real_clock().unwrap_or(&finds[0].folder);
+        let scenario = std::fs::read_to_string(scratch.out().join(accusing).join("scenario.yaml")).unwrap();
+        assert!(!scenario.contains("clock_rate"), "{shown}");
         let is_repeated = ["a try to reproduce a find", ", alone:"].map(|words| shown.contains(words));
         assert_eq!(is_repeated, [jobs == "--jobs=2"; 2], "{shown}");
         scratch.wait_until_gone();
