@@ -12,7 +12,7 @@ use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
 use crate::verdict::folder::{Unfinished, write_record};
-use crate::verdict::{self, CheckOptions, Exploration, Judgement, RunRecord};
+use crate::verdict::{self, CheckOptions, Company, Exploration, Judgement, RunRecord};
 
 /// A run that has its verdict.
 pub(crate) struct Finished {
@@ -23,10 +23,7 @@ pub(crate) struct Finished {
     /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
     pub(crate) exploration: Exploration,
-    /// Whether other clusters of the same command have run on this machine meanwhile.
-    pub(crate) had_company: bool,
-    /// Whether the run had company, and only stalls of the machine keep it from being a liveness violation.
-    pub(crate) is_excused_by_stalls: bool,
+    pub(crate) company: Company,
     /// All planned faults, including the ones drawn from the seed.
     pub(crate) plan: Vec<PlannedFault>,
     /// The path of the report, unless it could not be written.
@@ -40,7 +37,8 @@ impl Finished {
         mut manifest: Manifest,
         ended: Result<RunRecord, Failure>,
     ) -> Result<Finished, RecordError> {
-        let (folder, had_company, mut is_excused_by_stalls) = (run.folder, run.had_company(), false);
+        let (folder, had_company) = (run.folder, run.had_company());
+        let mut company = Company::new(had_company);
         let mut results = record::Run {
             folder: folder.name(),
             ..record::Run::default()
@@ -54,9 +52,7 @@ impl Finished {
                 results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
                 let judged = panics::catch(|| {
                     let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
-                    is_excused_by_stalls = had_company
-                        && judgement.verdict.outcome == Outcome::Inconclusive
-                        && verdict::is_late_but_for_stalls(run.scenario, &mut record);
+                    company = Company::of(run.scenario, &mut record, &judgement.verdict);
                     judgement
                 });
                 let judgement = judged.unwrap_or_else(|panic| {
@@ -102,8 +98,7 @@ impl Finished {
             anomalies,
             episodes,
             exploration,
-            is_excused_by_stalls,
-            had_company,
+            company,
             plan: run.scenario.expand(),
             report: None,
         };

@@ -6,6 +6,7 @@
 mod adapter;
 pub(crate) mod agreement;
 mod answers;
+mod company;
 mod consequences;
 mod copied;
 mod damage;
@@ -44,6 +45,7 @@ use stores::declared::Adapter;
 
 pub(crate) use self::adapter::ClientBreak;
 pub(crate) use self::answers::Answers;
+pub(crate) use self::company::Company;
 pub(crate) use self::copied::Incomplete;
 pub(crate) use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
 use self::evidence::limit_checks;
@@ -152,15 +154,6 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
         judgement.report_panic(panic);
     }
     judgement
-}
-
-/// Whether the machine has stalled, and the run would be a liveness violation without that.
-pub(crate) fn is_late_but_for_stalls(scenario: &Scenario, record: &mut RunRecord) -> bool {
-    let stalls = std::mem::take(&mut record.stalls);
-    let is_late = !stalls.is_empty()
-        && judge(scenario, record, &CheckOptions::default()).verdict.outcome == Outcome::Liveness;
-    record.stalls = stalls;
-    is_late
 }
 
 /// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.

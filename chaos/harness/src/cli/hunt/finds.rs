@@ -10,7 +10,7 @@ use super::Hunter;
 use super::arguments::SHRINKING_ON_PROCESSES;
 use super::directory::{RUNS, SHRUNK};
 use super::job::{Planned, draw};
-use super::ledger::{Search, accuses};
+use super::ledger::{FollowUp, Search, accuses};
 use super::other_violations::is_adopted_try;
 use crate::cli::recorded_run::{RecordedRun, Secrets};
 use crate::cli::scheduler::Slot;
@@ -59,24 +59,20 @@ impl Hunter<'_> {
     /// Does all that waits to be done about failed runs, unless another job is in the way. That one will do it then.
     pub(super) async fn follow_up(&self, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
         while !*self.interrupt.borrow() {
-            let to_shrink = self.ledger().next_left_to_shrink();
-            if let Some((find, run)) = to_shrink {
-                self.examine(find, &self.folder.path().join(run), slot).await?;
-                continue;
+            let more_runs_follow = !self.stops_at_first_find() && self.has_further_runs();
+            let left = self.time_left();
+            let next = self.ledger().next_follow_up(left, more_runs_follow);
+            match next {
+                Some(FollowUp::Examine(find)) => self.examine(find, slot).await?,
+                Some(FollowUp::Repeat(number)) => {
+                    let started = Instant::now();
+                    let repeated = self.repeat_alone(number, slot).await;
+                    self.ledger().end_repetition(started.elapsed());
+                    slot.share();
+                    repeated?;
+                }
+                None => break,
             }
-            // At the end of the hunt, the other runs end anyway.
-            let is_slow = self.ledger().is_slow_to_drain();
-            if is_slow && !self.stops_at_first_find() && self.has_further_runs() {
-                break;
-            }
-            let Some(number) = self.ledger().begin_repetition(self.time_left()) else {
-                break;
-            };
-            let started = Instant::now();
-            let repeated = self.repeat_alone(number, slot).await;
-            self.ledger().end_repetition(started.elapsed());
-            slot.share();
-            repeated?;
         }
         Ok(())
     }
@@ -148,7 +144,8 @@ impl Hunter<'_> {
 
     /// Shrinks a new find, and tries the result on the real clock. If that clock decides whether the store is accused, the recorded
     /// scenario is tried there first.
-    async fn examine(&self, find: usize, run: &Path, slot: &Slot<'_>) -> Result<(), Box<dyn Error>> {
+    async fn examine(&self, find: usize, slot: &Slot<'_>) -> Result<(), Box<dyn Error>> {
+        let run = &self.folder.path().join(&self.ledger().find(find).folder);
         let is_accusing = accuses(self.ledger().find(find));
         if !is_accusing {
             self.check_real_clock(find, run, None, slot).await?;

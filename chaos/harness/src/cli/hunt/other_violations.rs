@@ -2,19 +2,30 @@
 
 use std::error::Error;
 use std::path::Path;
+use std::time::Duration;
 
-use record::{HuntTimes, Outcome, RunFolder};
+use record::{HuntTimes, RunFolder, Verdict};
 
 use super::Hunter;
 use super::directory::RUNS;
 use super::ledger::{Confirmation, Ended, headline};
 use super::processes::put_in_doubt;
 use crate::cli::recorded_run::RecordedRun;
+use crate::cli::scheduler::Doubt;
 use crate::cli::shrink::{crash, move_try, other_violations, remove, remove_other_violations};
 use crate::runner;
 use crate::symptom::Symptom;
 use crate::verdict::folder::{SavedRun, Terms};
-use crate::verdict::{CheckOptions, Exploration};
+use crate::verdict::{CheckOptions, Company, Exploration};
+
+/// A try whose run folder a search has kept.
+pub(super) struct KeptTry {
+    recorded: RecordedRun,
+    verdict: Verdict,
+    exploration: Exploration,
+    /// Whether it has missed a deadline that counts only after a run alone.
+    pub(super) is_unconfirmed: bool,
+}
 
 impl Hunter<'_> {
     /// Removes the directory of an earlier `search` for the failure of a `run`, but not what that has found.
@@ -36,24 +47,46 @@ impl Hunter<'_> {
         Ok(remove_other_violations(search)?)
     }
 
+    /// Returns nothing for a try that was stopped before its verdict.
+    pub(super) fn read_try(&self, kept: &Path) -> Result<Option<KeptTry>, Box<dyn Error>> {
+        let recorded = self.recorded(kept)?;
+        let Some((verdict, manifest)) = recorded
+            .folder
+            .read_verdict()?
+            .zip(recorded.folder.read_manifest()?)
+        else {
+            return Ok(None);
+        };
+        let mut saved = SavedRun::read(&recorded.folder, Terms::default())?;
+        // The exploration needs the recoveries, which judging notes in the record.
+        saved.judge(&CheckOptions::default());
+        let company = Company::of(&saved.scenario, &mut saved.record, &verdict);
+        let exploration = Exploration::of(&saved.scenario, &manifest.nodes, &saved.record, &verdict);
+        Ok(Some(KeptTry {
+            is_unconfirmed: Doubt::of_verdict(&verdict, &exploration, company) == Some(Doubt::MissedDeadline),
+            recorded,
+            verdict,
+            exploration,
+        }))
+    }
+
     /// Makes a find of a `kept` try, unless one of its check says as much.
     fn adopt(&self, run: &str, kept: &Path) -> Result<(), Box<dyn Error>> {
-        let recorded = self.recorded(kept)?;
-        let (scenario, Some(mut verdict)) = (&recorded.scenario.scenario, recorded.folder.read_verdict()?)
-        else {
+        let Some(mut tried) = self.read_try(kept)? else {
             return Ok(());
         };
-        if let Some(crash) = crash(&verdict).cloned() {
-            verdict.reason = format!("{}: {}", crash.name, crash.detail);
-            verdict.checks = vec![crash];
+        if let Some(crash) = crash(&tried.verdict).cloned() {
+            tried.verdict.reason = format!("{}: {}", crash.name, crash.detail);
+            tried.verdict.checks = vec![crash];
         }
-        let is_fast = scenario.fast_clock().is_some();
-        let is_known = self.ledger().knows(&Symptom::of(&verdict), is_fast);
-        // A deadline that was missed on a fast clock is tried on the real one.
-        if is_known || (!is_fast && self.adopt_if_unconfirmed(kept, None)?) {
+        let is_fast = tried.recorded.scenario.scenario.fast_clock().is_some();
+        if self.ledger().knows(&Symptom::of(&tried.verdict), is_fast) {
             return Ok(());
         }
-        let (exploration, _) = explore(&recorded)?;
+        // A deadline that was missed on a fast clock is tried on the real one.
+        if tried.is_unconfirmed && !is_fast {
+            return self.adopt_unconfirmed(tried, None);
+        }
         let folder = format!(
             "{RUNS}/{run}-{}{}",
             name_of(kept),
@@ -62,62 +95,33 @@ impl Hunter<'_> {
         move_try(kept, &self.folder.path().join(&folder))?;
         self.progress.tell(&format!(
             "a variant of run {run}: NEW {}: {}",
-            verdict.outcome.name(),
-            headline(&verdict)
+            tried.verdict.outcome.name(),
+            headline(&tried.verdict)
         ));
-        self.ledger().add_find_of_try(&Ended {
-            number: 0,
-            seed: recorded.seed,
-            scenario,
-            verdict: &verdict,
-            exploration: &exploration,
-            folder: &folder,
-            times: HuntTimes::default(),
-            confirmation: Confirmation::NotNeeded,
-            after: self.elapsed(),
-        });
+        let ended = tried.ended(0, &folder, Confirmation::NotNeeded, self.elapsed());
+        self.ledger().add_find_of_try(&ended);
         self.stop_at_violation(&mut self.ledger());
         self.save()
     }
 
-    /// Makes a run of the hunt of a `kept` try that has missed a deadline beside other clusters, so that it is repeated alone like one.
-    /// Returns whether it has. `find` is the find from a fast clock that the try has shown on the real one.
-    pub(super) fn adopt_if_unconfirmed(
+    /// Makes a run of the hunt of a try that has missed a deadline beside other clusters, so that it is repeated alone like one. `find`
+    /// is the find from a fast clock that the try has shown on the real one.
+    pub(super) fn adopt_unconfirmed(
         &self,
-        kept: &Path,
+        mut tried: KeptTry,
         find: Option<usize>,
-    ) -> Result<bool, Box<dyn Error>> {
-        let recorded = self.recorded(kept)?;
-        let verdict = recorded.folder.read_verdict()?;
-        let Some(mut verdict) = verdict.filter(|verdict| verdict.outcome == Outcome::Liveness) else {
-            return Ok(false);
-        };
-        let (exploration, had_company) = explore(&recorded)?;
-        if !had_company || exploration.has_crash {
-            return Ok(false);
-        }
-        put_in_doubt(&mut verdict);
+    ) -> Result<(), Box<dyn Error>> {
+        put_in_doubt(&mut tried.verdict);
         let number = self.ledger().new_number();
         let folder = format!("{RUNS}/{number}");
         let path = self.folder.path().join(&folder);
-        move_try(kept, &path)?;
+        move_try(tried.recorded.folder.path(), &path)?;
         runner::remove_data(&RunFolder::open(path)?);
         self.progress.tell(&format!(
             "run {number}, a try to reproduce a find: inconclusive: {}",
-            headline(&verdict)
+            headline(&tried.verdict)
         ));
-        let ended = Ended {
-            number,
-            seed: recorded.seed,
-            scenario: &recorded.scenario.scenario,
-            verdict: &verdict,
-            exploration: &exploration,
-            folder: &folder,
-            // The time of a try is that of the shrinking.
-            times: HuntTimes::default(),
-            confirmation: Confirmation::Missing,
-            after: self.elapsed(),
-        };
+        let ended = tried.ended(number, &folder, Confirmation::Missing, self.elapsed());
         {
             let mut ledger = self.ledger();
             ledger.add(&ended);
@@ -125,22 +129,31 @@ impl Hunter<'_> {
                 ledger.note_miss_beside_others(find, &folder);
             }
         }
-        self.save().map(|()| true)
+        self.save()
     }
 }
 
-/// What a recorded try has explored, and whether other clusters ran beside it.
-fn explore(recorded: &RecordedRun) -> Result<(Exploration, bool), Box<dyn Error>> {
-    let mut saved = SavedRun::read(&recorded.folder, Terms::default())?;
-    let verdict = saved.judge(&CheckOptions::default()).verdict;
-    let nodes = recorded.folder.read_manifest()?.map(|manifest| manifest.nodes);
-    let exploration = Exploration::of(
-        &saved.scenario,
-        &nodes.unwrap_or_default(),
-        &saved.record,
-        &verdict,
-    );
-    Ok((exploration, saved.record.had_company))
+impl KeptTry {
+    fn ended<'a>(
+        &'a self,
+        number: u64,
+        folder: &'a str,
+        confirmation: Confirmation,
+        after: Duration,
+    ) -> Ended<'a> {
+        Ended {
+            number,
+            seed: self.recorded.seed,
+            scenario: &self.recorded.scenario.scenario,
+            verdict: &self.verdict,
+            exploration: &self.exploration,
+            folder,
+            // The time of a try is that of the shrinking.
+            times: HuntTimes::default(),
+            confirmation,
+            after,
+        }
+    }
 }
 
 /// Whether the run of a find was a try. The directories of the others are `N` and `N-alone`.

@@ -43,8 +43,9 @@ impl Hunter<'_> {
             .await?;
         let needs_run_alone = self.ledger().needs_run_alone(find);
         if let Some(example) = failed.as_ref().filter(|_| needs_run_alone)
-            && self.adopt_if_unconfirmed(example, Some(find))?
+            && let Some(tried) = self.read_try(example)?.filter(|tried| tried.is_unconfirmed)
         {
+            self.adopt_unconfirmed(tried, Some(find))?;
             // The directory of the tries stays only if it has something else.
             let _ = example.parent().map(std::fs::remove_dir);
             failed = None;

@@ -3,6 +3,7 @@
 use record::{CheckStatus, Outcome, Verdict};
 
 use crate::runner::Finished;
+use crate::verdict::{Company, Exploration};
 
 /// Why a run beside other clusters does not stand by itself. A command that needs its verdict repeats it alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,15 +25,24 @@ pub(in crate::cli) fn doubted_proofs(verdict: &Verdict) -> impl Iterator<Item = 
 }
 
 impl Doubt {
-    /// A proof in the history is not due to other clusters, and neither is a crash.
     pub(in crate::cli) fn of(run: &Finished) -> Option<Doubt> {
-        let verdict = run.verdict();
+        Doubt::of_verdict(run.verdict(), &run.exploration, run.company)
+    }
+
+    /// A proof in the history is not due to other clusters, and neither is a crash.
+    pub(in crate::cli) fn of_verdict(
+        verdict: &Verdict,
+        exploration: &Exploration,
+        company: Company,
+    ) -> Option<Doubt> {
         match verdict.outcome {
-            _ if !run.had_company || run.exploration.has_crash => None,
+            _ if company == Company::Alone || exploration.has_crash => None,
             Outcome::Pass | Outcome::Interrupted | Outcome::Violation => None,
             Outcome::Inconclusive if doubted_proofs(verdict).next().is_some() => None,
             // The other clusters may have caused the stalls, and must not hide an outage by them.
-            Outcome::Inconclusive if run.is_excused_by_stalls => Some(Doubt::MissedDeadline),
+            Outcome::Inconclusive if company == Company::OtherClustersAndExcusingStalls => {
+                Some(Doubt::MissedDeadline)
+            }
             Outcome::Liveness => Some(Doubt::MissedDeadline),
             Outcome::Inconclusive | Outcome::Error => Some(Doubt::NoVerdict),
         }

@@ -26,6 +26,15 @@ pub(in crate::cli::hunt) struct Search {
     pub(in crate::cli::hunt) is_interrupted: bool,
 }
 
+/// What a job does next about a failed run.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::cli::hunt) enum FollowUp {
+    /// It shrinks the find with this index, or tries it on the real clock, until [`Ledger::end_follow_up`].
+    Examine(usize),
+    /// It repeats the run with this number alone, until [`Ledger::end_repetition`].
+    Repeat(u64),
+}
+
 /// Whether the repetition of the run of this number decides a find.
 fn waits_for(find: &Find, number: u64) -> bool {
     find.beside_others() == Some(&format!("{RUNS}/{number}"))
@@ -51,14 +60,40 @@ impl Ledger {
         self.hunt.finds.iter().position(accuses) == Some(find)
     }
 
+    /// Gives a job its next task, unless another job is in the way. A repetition can accuse the store, so it comes before all finds that
+    /// do not. One for which the jobs would idle long is put off while `more_runs_follow`.
+    pub(in crate::cli::hunt) fn next_follow_up(
+        &mut self,
+        left: Duration,
+        more_runs_follow: bool,
+    ) -> Option<FollowUp> {
+        if self.is_repeating {
+            return None;
+        }
+        let is_put_off = more_runs_follow && self.is_slow_to_drain();
+        let repetition = self.next_to_repeat(left).filter(|_| !is_put_off);
+        let waiting = self.left_to_shrink.iter().copied();
+        let next = waiting
+            .filter(|find| self.has_turn(*find) && (repetition.is_none() || accuses(self.find(*find))))
+            .min_by_key(|find| (self.rank_in_check(*find), *find));
+        if let Some(find) = next {
+            self.left_to_shrink.retain(|other| *other != find);
+            self.examined.push(find);
+            return Some(FollowUp::Examine(find));
+        }
+        let number = repetition.filter(|_| self.examined.is_empty())?;
+        self.is_repeating = true;
+        Some(FollowUp::Repeat(number))
+    }
+
     /// Whether the jobs might idle for more than the share of repetitions, until the last run has ended and one can be alone.
-    pub(in crate::cli::hunt) fn is_slow_to_drain(&self) -> bool {
+    fn is_slow_to_drain(&self) -> bool {
         self.time_to_drain > self.hunt.planned / REPEATING_DIVISOR
     }
 
-    /// The number of a run that is to be repeated alone now. The first failure of a hunt is worth that even if no time is `left`, and so
-    /// is a try that decides a find.
-    pub(in crate::cli::hunt) fn begin_repetition(&mut self, left: Duration) -> Option<u64> {
+    /// The number of the run to repeat alone, if there is time for that. The first failure of a hunt is worth it even if no time is
+    /// `left`, and so is a try that decides a find.
+    fn next_to_repeat(&self, left: Duration) -> Option<u64> {
         let (counts, waiting) = (&self.hunt.counts, &self.checkpoint.to_repeat);
         let decides_find = |number: &&u64| self.hunt.finds.iter().any(|find| waits_for(find, **number));
         let deciding = waiting.iter().find(decides_find);
@@ -67,12 +102,7 @@ impl Ledger {
         let has_time = is_first
             || deciding.is_some()
             || (!left.is_zero() && counts.times.repeating < self.hunt.planned / REPEATING_DIVISOR);
-        let begins = has_time
-            && !self.is_repeating
-            && self.examined.is_empty()
-            && self.hunt.end == HuntEnd::Unfinished;
-        self.is_repeating |= begins;
-        begins.then_some(number)
+        (has_time && self.hunt.end == HuntEnd::Unfinished).then_some(number)
     }
 
     /// Counts the run of this number towards a find of its check, if the hunt has made one since. Returns whether it has.
@@ -107,17 +137,6 @@ impl Ledger {
     pub(in crate::cli::hunt) fn end_repetition(&mut self, took: Duration) {
         self.is_repeating = false;
         self.hunt.counts.times.repeating += to_nanos(took);
-    }
-
-    /// Takes a find to shrink, with the directory of its run, until [`Ledger::end_follow_up`].
-    pub(in crate::cli::hunt) fn next_left_to_shrink(&mut self) -> Option<(usize, String)> {
-        let waiting = self.left_to_shrink.iter().copied();
-        let find = waiting
-            .filter(|find| !self.is_repeating && self.has_turn(*find))
-            .min_by_key(|find| (self.rank_in_check(*find), *find))?;
-        self.left_to_shrink.retain(|other| *other != find);
-        self.examined.push(find);
-        Some((find, self.find(find).folder.clone()))
     }
 
     /// Tries on the real clock are long, and must not take all jobs. So one job has those of safety violations, and one the others.

@@ -14,7 +14,7 @@ use record::{
 };
 use reports::internal::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, is_decided, judge_hunt};
 
-pub(super) use self::follow_ups::Search;
+pub(super) use self::follow_ups::{FollowUp, Search};
 use super::crash_points::CrashPoints;
 use super::failover_times::FailoverTimes;
 use crate::cli::scheduler::doubted_proofs;
