@@ -44,7 +44,7 @@ BUGS = {
     "skips": "n2 applies no change to the keys of a load",
     "hides": "after a restart, the older keys of a load are answered with 404 until the load is over",
     "mute": "n2 answers no read after a restart",
-    "closed": "n2 closes the connections of its clients after a restart, and never campaigns",
+    "closed": "n2 closes the connections of its clients after a restart under load, and never campaigns",
     "aborts": "n1 aborts soon after each of its first two restarts",
     "errors-200": "errors have the status 200",
     "newline": "values end with a newline",
@@ -451,7 +451,9 @@ async def run(options: argparse.Namespace, bugs: set[str]) -> None:
     node = Node(options.id, peers, options.data, bugs, options.election)
     for host, port in {address(options.peer), for_peers(options.peer)}:
         await asyncio.start_server(node.serve_peer, host, port, limit=2**28)
-    is_closed = "closed" in bugs and node.name == "n2" and node.starts > 1
+    # The measurement of the failover time restarts nodes too, and would leave n2 closed before the run has begun.
+    had_load = any(entry[1] and not entry[1][1].startswith("whitewater-") for entry in node.log)
+    is_closed = "closed" in bugs and node.name == "n2" and had_load
     await asyncio.start_server((lambda _, writer: writer.close()) if is_closed else node.serve_client, *address(options.api))
     print(f"{node.name} listens", flush=True)
     connections = [asyncio.create_task(peer.connect()) for peer in peers.values()]
