@@ -19,12 +19,10 @@ use crate::verdict::folder::{SavedRun, Terms};
 use crate::verdict::{CheckOptions, Company, Exploration};
 
 /// A try whose run folder a search has kept.
-pub(super) struct KeptTry {
+pub(super) struct KeptTry<'a> {
+    path: &'a Path,
     recorded: RecordedRun,
     verdict: Verdict,
-    exploration: Exploration,
-    /// Whether it has missed a deadline that counts only after a run alone.
-    pub(super) is_unconfirmed: bool,
 }
 
 impl Hunter<'_> {
@@ -48,25 +46,13 @@ impl Hunter<'_> {
     }
 
     /// Returns nothing for a try that was stopped before its verdict.
-    pub(super) fn read_try(&self, kept: &Path) -> Result<Option<KeptTry>, Box<dyn Error>> {
-        let recorded = self.recorded(kept)?;
-        let Some((verdict, manifest)) = recorded
-            .folder
-            .read_verdict()?
-            .zip(recorded.folder.read_manifest()?)
-        else {
-            return Ok(None);
-        };
-        let mut saved = SavedRun::read(&recorded.folder, Terms::default())?;
-        // The exploration needs the recoveries, which judging notes in the record.
-        saved.judge(&CheckOptions::default());
-        let company = Company::of(&saved.scenario, &mut saved.record, &verdict);
-        let exploration = Exploration::of(&saved.scenario, &manifest.nodes, &saved.record, &verdict);
-        Ok(Some(KeptTry {
-            is_unconfirmed: Doubt::of_verdict(&verdict, &exploration, company) == Some(Doubt::MissedDeadline),
+    pub(super) fn read_try<'a>(&self, path: &'a Path) -> Result<Option<KeptTry<'a>>, Box<dyn Error>> {
+        let recorded = self.recorded(path)?;
+        let verdict = recorded.folder.read_verdict()?;
+        Ok(verdict.map(|verdict| KeptTry {
+            path,
             recorded,
             verdict,
-            exploration,
         }))
     }
 
@@ -83,9 +69,10 @@ impl Hunter<'_> {
         if self.ledger().knows(&Symptom::of(&tried.verdict), is_fast) {
             return Ok(());
         }
+        let (exploration, doubt) = tried.explore()?;
         // A deadline that was missed on a fast clock is tried on the real one.
-        if tried.is_unconfirmed && !is_fast {
-            return self.adopt_unconfirmed(tried, None);
+        if doubt == Some(Doubt::MissedDeadline) && !is_fast {
+            return self.adopt_unconfirmed(tried, &exploration, None);
         }
         let folder = format!(
             "{RUNS}/{run}-{}{}",
@@ -98,7 +85,7 @@ impl Hunter<'_> {
             tried.verdict.outcome.name(),
             headline(&tried.verdict)
         ));
-        let ended = tried.ended(0, &folder, Confirmation::NotNeeded, self.elapsed());
+        let ended = tried.ended(&exploration, 0, &folder, Confirmation::NotNeeded, self.elapsed());
         self.ledger().add_find_of_try(&ended);
         self.stop_at_violation(&mut self.ledger());
         self.save()
@@ -108,20 +95,27 @@ impl Hunter<'_> {
     /// is the find from a fast clock that the try has shown on the real one.
     pub(super) fn adopt_unconfirmed(
         &self,
-        mut tried: KeptTry,
+        mut tried: KeptTry<'_>,
+        exploration: &Exploration,
         find: Option<usize>,
     ) -> Result<(), Box<dyn Error>> {
         put_in_doubt(&mut tried.verdict);
         let number = self.ledger().new_number();
         let folder = format!("{RUNS}/{number}");
         let path = self.folder.path().join(&folder);
-        move_try(tried.recorded.folder.path(), &path)?;
+        move_try(tried.path, &path)?;
         runner::remove_data(&RunFolder::open(path)?);
         self.progress.tell(&format!(
             "run {number}, a try to reproduce a find: inconclusive: {}",
             headline(&tried.verdict)
         ));
-        let ended = tried.ended(number, &folder, Confirmation::Missing, self.elapsed());
+        let ended = tried.ended(
+            exploration,
+            number,
+            &folder,
+            Confirmation::Missing,
+            self.elapsed(),
+        );
         {
             let mut ledger = self.ledger();
             ledger.add(&ended);
@@ -133,9 +127,25 @@ impl Hunter<'_> {
     }
 }
 
-impl KeptTry {
+impl KeptTry<'_> {
+    /// What the try has explored, and how other clusters may have spoilt it. Its run folder has neither, so it is judged again.
+    pub(super) fn explore(&self) -> Result<(Exploration, Option<Doubt>), Box<dyn Error>> {
+        let folder = &self.recorded.folder;
+        let mut saved = SavedRun::read(folder, Terms::default())?;
+        let verdict = saved.judge(&CheckOptions::default()).verdict;
+        let company = Company::of(&saved.scenario, &mut saved.record, &verdict);
+        let nodes = folder
+            .read_manifest()?
+            .map(|manifest| manifest.nodes)
+            .unwrap_or_default();
+        let exploration = Exploration::of(&saved.scenario, &nodes, &saved.record, &verdict);
+        let doubt = Doubt::of_verdict(&verdict, &exploration, company);
+        Ok((exploration, doubt))
+    }
+
     fn ended<'a>(
         &'a self,
+        exploration: &'a Exploration,
         number: u64,
         folder: &'a str,
         confirmation: Confirmation,
@@ -146,7 +156,7 @@ impl KeptTry {
             seed: self.recorded.seed,
             scenario: &self.recorded.scenario.scenario,
             verdict: &self.verdict,
-            exploration: &self.exploration,
+            exploration,
             folder,
             // The time of a try is that of the shrinking.
             times: HuntTimes::default(),

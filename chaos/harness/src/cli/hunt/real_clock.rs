@@ -9,7 +9,7 @@ use super::Hunter;
 use super::directory::SHRUNK;
 use super::ledger::accuses;
 use super::processes::POLL_INTERVAL;
-use crate::cli::scheduler::Slot;
+use crate::cli::scheduler::{Doubt, Slot};
 use crate::cli::shrink::{Effort, try_real_clock};
 use crate::runner::Steering;
 use crate::scenario::Scenario;
@@ -43,9 +43,10 @@ impl Hunter<'_> {
             .await?;
         let needs_run_alone = self.ledger().needs_run_alone(find);
         if let Some(example) = failed.as_ref().filter(|_| needs_run_alone)
-            && let Some(tried) = self.read_try(example)?.filter(|tried| tried.is_unconfirmed)
+            && let Some(tried) = self.read_try(example)?
+            && let (exploration, Some(Doubt::MissedDeadline)) = tried.explore()?
         {
-            self.adopt_unconfirmed(tried, Some(find))?;
+            self.adopt_unconfirmed(tried, &exploration, Some(find))?;
             // The directory of the tries stays only if it has something else.
             let _ = example.parent().map(std::fs::remove_dir);
             failed = None;

@@ -60,8 +60,8 @@ impl Ledger {
         self.hunt.finds.iter().position(accuses) == Some(find)
     }
 
-    /// Gives a job its next task, unless another job is in the way. A repetition can accuse the store, so it comes before all finds that
-    /// do not. One for which the jobs would idle long is put off while `more_runs_follow`.
+    /// Gives a job its next task, unless another job is in the way. Until a find accuses the store, a repetition may decide the
+    /// hunt, and comes first. One for which the jobs would idle long is put off while `more_runs_follow`.
     pub(in crate::cli::hunt) fn next_follow_up(
         &mut self,
         left: Duration,
@@ -72,9 +72,10 @@ impl Ledger {
         }
         let is_put_off = more_runs_follow && self.is_slow_to_drain();
         let repetition = self.next_to_repeat(left).filter(|_| !is_put_off);
+        let repeats_first = repetition.is_some() && !self.has_violation();
         let waiting = self.left_to_shrink.iter().copied();
         let next = waiting
-            .filter(|find| self.has_turn(*find) && (repetition.is_none() || accuses(self.find(*find))))
+            .filter(|find| !repeats_first && self.has_turn(*find))
             .min_by_key(|find| (self.rank_in_check(*find), *find));
         if let Some(find) = next {
             self.left_to_shrink.retain(|other| *other != find);

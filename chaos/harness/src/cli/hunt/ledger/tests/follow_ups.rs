@@ -211,24 +211,33 @@ fn a_repetition_waits_for_the_end_only_if_the_waits_of_its_run_took_a_quarter_of
 }
 
 #[test]
-fn a_repetition_comes_after_the_finds_that_accuse_the_store_and_before_the_others() {
-    let mut ledger = with_finds_from_a_fast_clock();
-    ledger.hunt.planned = to_nanos(100 * SECOND);
-    add(&mut ledger, UNCONFIRMED, 0, true);
+fn no_further_find_is_tried_before_a_repetition_that_may_decide_the_hunt() {
+    let mut ledger = ledger();
     for find in [0, 1] {
-        assert_eq!([(); 2].map(|()| next(&mut ledger)), [Some(Examine(find)), None]);
-        ledger.end_follow_up(find);
+        add_run(&mut ledger, LIVENESS, find, true, Made::OnFastClock);
+        ledger.offer_to_shrink(find);
     }
-    assert_eq!([(); 2].map(|()| next(&mut ledger)), [Some(Repeat(5)), None]);
-    add_run(&mut ledger, PASS, 0, true, Made::Alone(5));
+    assert_eq!(next(&mut ledger), Some(Examine(0)));
+    add_run(&mut ledger, UNCONFIRMED, 0, true, Made::AsTryOf(0));
+    assert_eq!(next(&mut ledger), None);
+    ledger.end_follow_up(0);
+    assert_eq!([(); 2].map(|()| next(&mut ledger)), [Some(Repeat(3)), None]);
+    add_run(&mut ledger, PASS, 0, true, Made::Alone(3));
     ledger.end_repetition(SECOND);
-    assert_eq!(next(&mut ledger), Some(Examine(2)));
+    assert_eq!(next(&mut ledger), Some(Examine(1)));
 }
 
 #[test]
-fn a_repetition_without_time_holds_no_find_back() {
+fn a_repetition_holds_no_find_back_once_the_store_is_accused() {
     let mut ledger = with_finds_from_a_fast_clock();
+    ledger.hunt.planned = to_nanos(100 * SECOND);
     add(&mut ledger, UNCONFIRMED, 0, true);
-    let tasks = [(); 2].map(|()| ledger.next_follow_up(ZERO, false));
-    assert_eq!(tasks, [Some(Examine(0)), Some(Examine(2))]);
+    for finds in [[0, 2], [1, 3]] {
+        let tasks = [(); 3].map(|()| next(&mut ledger));
+        assert_eq!(tasks, [Some(Examine(finds[0])), Some(Examine(finds[1])), None]);
+        for find in finds {
+            ledger.end_follow_up(find);
+        }
+    }
+    assert_eq!(next(&mut ledger), Some(Repeat(5)));
 }
