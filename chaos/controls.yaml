@@ -78,11 +78,10 @@ stores:
         verdicts:
           - violation forbidden(failed-writes-applied) index_order=violation linearizable=violation converges=liveness?
           - violation forbidden(failed-writes-applied) linearizable=violation online=violation index_order=violation?
-          - violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation converges=liveness?
           - liveness allowed(stale-reads) converges=liveness index_order=not-promised linearizable=not-promised
         reason: >-
           Findings, all after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`, and the old leader needs
-          minutes to catch up, as in `nats-slow-rollback`. Reads also go back as in `rare-reads`, which proves no broken guarantee.
+          minutes to catch up, as in `nats-slow-rollback`.
       - scenarios: [leader-isolated]
         versions: 2.15.3
         verdicts:
@@ -94,12 +93,10 @@ stores:
       - scenarios: [episodes, minority-partition, rare-reads]
         versions: 2.15.3
         verdicts:
-          - >-
-            violation forbidden(non-monotonic-reads) index_order=violation linearizable=violation monotonic_reads=violation
-            faults_effective=inconclusive?
+          - allowed-anomaly allowed(stale-reads) index_order=not-promised linearizable=not-promised
         reason: >-
           When the partition of a former leader ends, reads at other servers return its old values, as its makers describe (nats-server
-          6970 and 7146). That proves no broken guarantee. The check compares all reads at a server, and monotonic reads bind one client.
+          6970 and 7146). Its manual allows stale reads.
       - scenarios: [minority-partition]
         versions: 2.15.3
         verdicts: [pass]

@@ -85,8 +85,8 @@ etcd/failed-sync.tar.gz:
 etcd/failed-sync-undemanded.tar.gz:
   exit_code: 4
   checks:
-    inconclusive: [linearizable, lost_writes, index_order, traffic, recovers_within, serves_again]
-    pass: [watches, scans, integrity, one_leader_per_term, monotonic, no_crashes, faults_effective, nodes_serve, elections_end]
+    inconclusive: [linearizable, lost_writes, index_order, scans, traffic, recovers_within, serves_again]
+    pass: [watches, integrity, one_leader_per_term, monotonic, no_crashes, faults_effective, nodes_serve, elections_end]
     skipped: [log_matching, leader_completeness, applied_within_commit, converges]
   says: ['does not promise to survive altered files']
 
@@ -236,9 +236,9 @@ etcd/restored-follower.tar.gz:
 etcd/restored-transactions.tar.gz:
   exit_code: 4
   checks:
-    inconclusive: [linearizable, lost_writes, index_order, converges, catches_up, serves_again, lost_appends, isolation]
-    pass: [watches, scans, integrity, one_leader_per_term, monotonic, same_state, no_crashes, faults_effective, traffic, recovers_within,
-      serves_clients, nodes_serve, elections_end, mutual_exclusion, fencing_tokens, lock_expiry]
+    inconclusive: [linearizable, lost_writes, index_order, watches, scans, converges, catches_up, serves_again, lost_appends, isolation]
+    pass: [integrity, one_leader_per_term, monotonic, same_state, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, elections_end, mutual_exclusion, fencing_tokens, lock_expiry]
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['had lost committed writes']
 
@@ -277,14 +277,14 @@ etcd/unsynced-power-loss.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   anomalies: [[lost-writes, 48]]
 
-# WRONG, should be 1: a key was deleted behind the clients' backs. After one flipped bit, no watch is judged.
+# A key was deleted behind the clients' backs. Nodes without the flipped bit report that to watches and scans.
 etcd/watch-after-a-flip.tar.gz:
-  exit_code: 0
+  exit_code: 1
   checks:
-    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
-      no_crashes, faults_effective, traffic, recovers_within, nodes_serve, catches_up, elections_end, serves_again]
+    violation: [watches, scans]
+    pass: [linearizable, lost_writes, index_order, integrity, one_leader_per_term, monotonic, same_state, converges, no_crashes,
+      faults_effective, traffic, recovers_within, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit, damage_noticed]
-  says: ['allowed after damage to its files', 'not judged from 2.25 s on']
 
 # Every key is overwritten, and reads may be stale, so a loss could not have been seen.
 etcd-http/overwritten-keys.tar.gz:
@@ -445,17 +445,17 @@ nats/power-loss.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   anomalies: [[lost-writes, 48]]
 
-# WRONG, should be 3, for the former leader that does not catch up. A server's reads go back, but monotonic reads bind only one client.
+# A finding: the former leader does not catch up. A server's reads go back, but for different clients, so they are only stale.
 nats/reads-go-back.tar.gz:
-  exit_code: 1
+  exit_code: 3
   checks:
-    violation: [linearizable, index_order, monotonic_reads]
     liveness: [converges]
     inconclusive: [faults_effective]
-    pass: [lost_writes, linearizable_writes, integrity, no_crashes, traffic, recovers_within, serves_clients, nodes_serve, catches_up,
-      serves_again]
+    not-promised: [linearizable, index_order]
+    pass: [lost_writes, linearizable_writes, monotonic_reads, integrity, no_crashes, traffic, recovers_within, serves_clients, nodes_serve,
+      catches_up, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
-  anomalies: [[non-monotonic-reads, 1]]
+  anomalies: [[stale-reads, 16]]
 
 # A finding: the former leader has applied 281 of 2,031 entries when the deadline passes.
 nats/slow-rollback.tar.gz:
@@ -484,17 +484,16 @@ postgres/asynchronous-commit.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
   anomalies: [[lost-writes, 4]]
 
-# WRONG, should be 3, for the finding that the old primary is not demoted. Its stale reads are allowed until it is, but the excuse ends at
-# 42 s, when the new primary steps down for a moment.
+# A finding: the old primary is not demoted. Its stale reads are allowed until it is, also while the new one steps down for a moment.
 postgres/clock-jump.tar.gz:
-  exit_code: 1
+  exit_code: 3
   checks:
-    violation: [linearizable]
     liveness: [nodes_serve, catches_up]
     inconclusive: [faults_effective]
+    not-promised: [linearizable]
     pass: [lost_writes, integrity, converges, no_crashes, traffic, recovers_within, serves_clients, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
-  anomalies: [[stale-reads, 141]]
+  anomalies: [[stale-reads, 339]]
 
 # Two failovers lose commits, as the manual says. n3 finds a key absent that it had deleted itself, while n2 still leads too.
 postgres/failback.tar.gz:
@@ -535,15 +534,15 @@ postgres/slow-start.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   says: ['EtcdConnectionFailed']
 
-# WRONG, should be 4: the run was interrupted, and failovers may lose commits. n2 acknowledges writes again from 32 s on, but no sample
-# shows it as the leader, so that failover excuses nothing.
+# The run was interrupted. n2 acknowledges writes again from 32 s on, but no sample shows it as the leader, so the failover that would allow
+# the loss is in doubt.
 postgres/unseen-failback.tar.gz:
-  exit_code: 1
+  exit_code: 130
   checks:
-    violation: [linearizable, isolation]
+    inconclusive: [linearizable, isolation]
     pass: [integrity, no_crashes, faults_effective, traffic]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, lost_appends]
-  anomalies: [[stale-reads, 26], [isolation, 28]]
+  says: ['does not show which node led']
 
 # Repeatable read is snapshot isolation, which allows write skew.
 postgres/write-skew.tar.gz:
@@ -788,26 +787,17 @@ shared/all-claim-to-lead.tar.gz:
     skipped: [log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
   says: ['calls a follower']
 
-# WRONG, should be 1: appends are dropped until 4 s, and a kill at 9 s excuses that.
+# Appends are dropped until 4 s, and later ones survive. The kill at 9 s cannot explain that.
 shared/appends-dropped-before-a-kill.tar.gz:
-  exit_code: 0
+  exit_code: 1
   checks:
-    not-promised: [lost_appends, isolation]
+    violation: [lost_appends, isolation]
     pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
       nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
-  anomalies: [[lost-appends, 69], [isolation, 1]]
-
-# The store may lose writes if a majority crashes. Two crashes are 6 s apart, and nothing shows whether the first node had caught up.
-shared/assumed-lag.tar.gz:
-  exit_code: 4
-  checks:
-    inconclusive: [linearizable, lost_writes]
-    pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
-    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
-      elections_end]
-  says: ['had not caught up']
+  anomalies: [[lost-appends, 69], [isolation, 57]]
+  says: ['a later write has survived']
 
 # The client program keeps exiting, which explains the outage.
 shared/client-exits.tar.gz:
@@ -818,12 +808,12 @@ shared/client-exits.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
   says: ['the client program did not work']
 
-# WRONG, should be 0 or 4: n2 is killed while the damaged n3 still recovers, so there is no majority.
+# n2 is killed before the damaged n3 has acknowledged a write again, so there is no majority.
 shared/damaged-node-is-still-recovering.tar.gz:
-  exit_code: 3
+  exit_code: 0
   checks:
-    liveness: [recovers_within, serves_clients, nodes_serve]
-    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, serves_again]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
       catches_up, elections_end]
 
@@ -893,14 +883,17 @@ shared/no-intact-majority.tar.gz:
       damage_noticed, catches_up, elections_end]
   says: ['no majority with intact files']
 
-# WRONG, should be 3: after the kill, every transaction that writes fails.
+# After the kill, every transaction that writes fails, while plain writes succeed.
 shared/no-transaction-writes-again.tar.gz:
-  exit_code: 0
+  exit_code: 3
   checks:
-    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
-      nodes_serve, serves_again, lost_appends, isolation]
+    liveness: [serves_clients]
+    inconclusive: [lost_appends, isolation]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, nodes_serve,
+      serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
+  says: ['no transaction that writes committed']
 
 # The client says `ok` for writes to a dead node.
 shared/ok-while-down.tar.gz:
@@ -912,22 +905,34 @@ shared/ok-while-down.tar.gz:
       elections_end]
   says: ['from a node that was down']
 
-# WRONG, should be 0 or 4: the final reads see an old snapshot, which serializability allows. Nothing is lost.
+# The final reads see an old snapshot, which serializability allows. They did not write, so they prove no loss.
 shared/old-snapshot-is-no-loss.tar.gz:
-  exit_code: 1
+  exit_code: 4
   checks:
-    violation: [lost_appends]
+    inconclusive: [lost_appends]
     not-promised: [isolation]
     pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, traffic, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
-  anomalies: [[lost-appends, 265], [isolation, 1]]
+  anomalies: [[isolation, 1]]
+  says: ['did not write']
 
-# WRONG, should be 3: no write succeeds for 10 s, and a delay of 60 ms excuses that.
-shared/outage-under-a-small-delay.tar.gz:
-  exit_code: 0
+# The store may lose writes if a majority crashes. It loses those of the first 2 s and keeps all later ones, which is no rollback.
+shared/oldest-writes-lost.tar.gz:
+  exit_code: 1
   checks:
-    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
-      nodes_serve, serves_again]
+    violation: [linearizable, lost_writes]
+    pass: [adapter, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 21]]
+  says: ['a later write has survived']
+
+# No write succeeds for 10 s. Clients are delayed by 60 ms, which fits into their timeout.
+shared/outage-under-a-small-delay.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [recovers_within, nodes_serve]
+    pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, serves_clients, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
 
@@ -959,36 +964,37 @@ shared/refused-but-applied.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state]
   says: ['took effect although refused']
 
-# WRONG, should be 0 or 4: the manual allows a loss in a failover. The limit of 2 s on its age is ours.
+# The manual allows a loss in a failover, and names no limit on its age. The last 5 s are lost.
 shared/replica-five-seconds-behind.tar.gz:
-  exit_code: 1
+  exit_code: 0
   checks:
-    violation: [linearizable, lost_writes]
+    not-promised: [linearizable, lost_writes]
     pass: [adapter, integrity, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, converges, catches_up,
       elections_end]
   anomalies: [[lost-writes, 38]]
 
-# WRONG, should be 1: swaps ignore their condition until 4 s, and a kill at 9 s excuses that.
+# Swaps ignore their condition until 4 s. The kill at 9 s, after which writes may be lost, cannot explain that.
 shared/swaps-before-a-kill.tar.gz:
-  exit_code: 0
+  exit_code: 1
   checks:
-    not-promised: [linearizable]
+    violation: [linearizable]
     pass: [adapter, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve,
       serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
   anomalies: [[lost-updates, 4]]
 
-# WRONG, should be 1: n1 and n2 grant locks that are held, and a flipped bit on n3 puts that in doubt.
+# n1 and n2 grant locks that are held. Only n3 is suspect, after a flipped bit.
 shared/two-holders-after-a-flip.tar.gz:
-  exit_code: 4
+  exit_code: 1
   checks:
-    inconclusive: [mutual_exclusion]
+    violation: [mutual_exclusion]
     pass: [adapter, linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
       nodes_serve, serves_again, fencing_tokens, lock_expiry]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, damage_noticed,
       catches_up, elections_end]
+  anomalies: [[two-holders, 54]]
 
 # A key is absent and then has its old value again, so `absent` may stand for an error.
 shared/wrong-absent.tar.gz:
@@ -1080,10 +1086,10 @@ zookeeper/empty-log.tar.gz:
 zookeeper/interrupted-sync.tar.gz:
   exit_code: 1
   checks:
-    violation: [linearizable, lost_writes, index_order, monotonic_reads, same_state]
+    violation: [linearizable, lost_writes, index_order, same_state]
     liveness: [converges]
     inconclusive: [serves_again]
-    pass: [linearizable_writes, integrity, monotonic, no_crashes, faults_effective, traffic]
+    pass: [linearizable_writes, monotonic_reads, integrity, monotonic, no_crashes, faults_effective, traffic]
     skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit]
   anomalies: [[lost-writes, 39]]
 

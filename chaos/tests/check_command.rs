@@ -42,6 +42,45 @@ fn expect(saved: &Saved, arguments: &[&str], code: i32, words: &str) {
 }
 
 #[test]
+fn a_history_in_which_nothing_was_read_is_no_pass() {
+    expect(&edn(&[("write", "1", "1")]), &[], 4, "no read was answered");
+    expect(
+        &edn(&[("txn", "[[:append 1 1]]", "[[:append 1 1]]")]),
+        &[],
+        4,
+        "has a read",
+    );
+    expect(
+        &edn(&[("write", "1", "1"), ("cas", "[1 2]", "[1 2]")]),
+        &[],
+        0,
+        "pass",
+    );
+}
+
+#[test]
+fn every_kind_of_history_takes_an_initial_value_and_has_a_page() {
+    let keys = [("read", "nil", "0"), ("write", "1", "1"), ("read", "nil", "0")];
+    let (read, write) = (
+        ("txn", "[[:r 1 nil]]", "[[:r 1 0]]"),
+        ("txn", "[[:w 1 1]]", "[[:w 1 1]]"),
+    );
+    for stale in [keys, [read, write, read]] {
+        expect(&edn(&stale[..2]), &[], 1, "VIOLATION");
+        expect(&edn(&stale[..2]), &["--initial", "0"], 0, "pass");
+        let stale = edn(&stale);
+        let page = stale.folder.path().join("page.html");
+        expect(
+            &stale,
+            &["--initial", "0", "--report", page.to_str().unwrap()],
+            1,
+            "VIOLATION",
+        );
+        assert!(std::fs::read_to_string(page).unwrap().contains("<svg"));
+    }
+}
+
+#[test]
 fn lists_are_detected_without_appends() {
     expect(
         &edn(&[("read", "nil", "[]"), ("read", "nil", "[]")]),
@@ -142,7 +181,7 @@ fn keys_may_have_an_initial_value() {
         &edn(&[("append", "1", "1")]),
         &["--initial", "0"],
         2,
-        "the keys are lists",
+        "requires registers",
     );
     // A history that only reads 0 may come from a counter.
     expect(&edn(&[("read", "nil", "0")]), &[], 0, "pass");
@@ -175,8 +214,8 @@ fn an_export_has_the_verdict_of_its_history() {
     let text = event("invoke", "get", "nil") + &event("ok", "get", "\"\"");
     let text = text + &event("invoke", "put", "\"a\"") + &event("ok", "put", "\"a\"");
     let histories = [
-        (swap("[\"1\",\"6\"]"), 0),
-        (swap("null"), 0),
+        (swap("[\"1\",\"6\"]"), 4),
+        (swap("null"), 4),
         (swap("[\"5\",\"6\"]"), 1),
         (saved("history.txt", &text), 0),
         (edn(&[("acquire", "nil", "nil"), ("acquire", "nil", "nil")]), 1),
@@ -220,7 +259,7 @@ fn a_failed_export_changes_no_file_and_keeps_the_verdict() {
     expect(&history, &arguments, 2, "there is no directory");
     let arguments = ["--export", "/dev/full"];
     expect(&history, &arguments, 1, "No space left");
-    expect(&edn(&[("write", "1", "1")]), &arguments, 5, "pass");
+    expect(&edn(&[("read", "nil", "nil")]), &arguments, 5, "pass");
 
     // Some events have a key and others do not, which EDN cannot express.
     let event = |process: u64, key: &str| {
@@ -264,7 +303,8 @@ fn an_abandoned_search_suggests_a_larger_budget() {
     };
     let begin: String = (0..30).map(|process| write(process, "invoke")).collect();
     let end: String = (0..30).map(|process| write(process, "ok")).collect();
-    let history = saved("history.edn", &(begin + &end));
+    let read = "{:type :invoke, :f :read, :process 0}\n{:type :ok, :f :read, :value 1, :process 0}\n";
+    let history = saved("history.edn", &(begin + &end + read));
     expect(&history, &["--budget", "1"], 4, "with a larger --budget");
     expect(&history, &[], 0, "pass");
     expect(&history, &["--budget", "0"], 2, "positive whole number");
@@ -297,12 +337,13 @@ fn a_mutex_violation_names_the_holder_and_a_set_is_not_taken_for_a_counter() {
 
 #[test]
 fn a_failed_cas_without_a_reason_means_a_mismatch_if_other_failures_have_reasons() {
+    // Unless the failure is a mismatch, nothing was read.
     for (reason, code) in [
-        ("", 0),
+        ("", 4),
         (", :error :did-not-succeed", 1),
-        (", :error :timed-out", 0),
-        (", :exception {:via [{:type java.net.ConnectException}]}", 0),
-        (", :reason \"not sent\"", 0),
+        (", :error :timed-out", 4),
+        (", :exception {:via [{:type java.net.ConnectException}]}", 4),
+        (", :reason \"not sent\"", 4),
     ] {
         let history = format!(
             "{{:type :invoke, :f :write, :value 1, :process 0}}\n{{:type :ok, :f :write, :value 1, :process 0}}\n\
@@ -326,7 +367,7 @@ fn histories_of_other_tools_are_interpreted_correctly() {
     };
     // If other operations fail without a reason too, a failed compare-and-swap says nothing about the value.
     let silent = write(0) + &failed("read", "nil", "") + &failed("cas", "[1 2]", "");
-    expect(&saved("history.edn", &silent), &[], 0, "linearizable");
+    expect(&saved("history.edn", &silent), &[], 4, "no read was answered");
     let talking = write(0) + &failed("read", "nil", ", :error :timeout") + &failed("cas", "[1 2]", "");
     expect(&saved("history.edn", &talking), &[], 1, "linearizable");
     // The invocation of a read may already contain its result.
@@ -339,7 +380,8 @@ fn histories_of_other_tools_are_interpreted_correctly() {
         "in the middle of an event",
     );
     let log = "INFO jepsen.print: 0\t:invoke\t:write\t3\nINFO jepsen.print: 0\t:ok\t:write\t3\n";
-    expect(&saved("jepsen.log", log), &[], 0, "linearizable");
+    let log = log.to_owned() + &log.replace(":write", ":read");
+    expect(&saved("jepsen.log", &log), &[], 0, "linearizable");
     let absent = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\n";
     expect(
         &saved("history.txt", absent),

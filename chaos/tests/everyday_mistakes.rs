@@ -68,7 +68,7 @@ fn a_store_file_is_understood_or_gets_advice_that_works() {
 #[test]
 fn histories_of_other_tools_are_read() {
     let event = |kind: &str| {
-        format!("\n  \"process\" : 0,\n  \"type\" : \"{kind}\",\n  \"f\" : \"write\",\n  \"value\" : 1\n")
+        format!("\n  \"process\" : 0,\n  \"type\" : \"{kind}\",\n  \"f\" : \"read\",\n  \"value\" : null\n")
     };
     let of_jackson = format!("[ {{{}}}, {{{}}} ]\n", event("invoke"), event("ok"));
     answers("a.json", &of_jackson, "check a.json", 0, "linearizable");

@@ -158,7 +158,7 @@ fn a_wrong_answer_that_is_planted_into_a_record_is_reported() {
     }
 }
 
-/// As recorded, a delete that a failover may have lost explains why the new leader finds `k0` absent.
+/// As recorded, deletes that a failover may have lost explain why `k0` is absent.
 #[test]
 fn a_key_that_vanishes_during_a_failover_without_a_delete_is_a_violation() {
     let run = Unpacked::of("postgres/failback");
@@ -170,7 +170,7 @@ fn a_key_that_vanishes_during_a_failover_without_a_delete_is_a_violation() {
         };
         history.split_inclusive('\n').filter(is_kept).collect()
     });
-    run.gives(&[], 1, "n3 replaced absent by v2690");
+    run.gives(&[], 1, "n3 returned absent to a read that began after v1911");
 }
 
 #[test]

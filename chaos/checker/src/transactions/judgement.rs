@@ -2,10 +2,11 @@
 
 use record::format::{grouped, plural};
 use record::transaction::{Isolation, Order, Phenomenon, Proof};
-use record::{Check, CheckName, CheckStatus};
+use record::{Anomaly, Check, CheckName, CheckStatus};
 
 use super::counts::Counts;
 use super::models::{Models, Status, by_gravity};
+use super::proof::of_lost_append;
 use super::versions::Versions;
 use crate::history::transactions::{History, NONE};
 use crate::threads::beside;
@@ -21,6 +22,8 @@ pub struct Judgement {
     /// After a violation, the anomalies that the model forbids. Otherwise those that strict serializability forbids, if there are any.
     /// There is one proof for each kind without a cycle, and at most one cycle. That of the weakest model comes first.
     pub proofs: Vec<Proof>,
+    /// If the first proof of a violation is a cycle: that of a lost append, which is easier to follow and is shown before it.
+    pub lost_append: Option<Proof>,
     /// The strongest model that holds: that of the highest level, with its strongest order.
     pub strongest: Option<Isolation>,
     /// The numbers of transactions.
@@ -28,6 +31,16 @@ pub struct Judgement {
 }
 
 impl Judgement {
+    /// The proofs in the order in which they are shown.
+    fn shown(&self) -> impl Iterator<Item = &Proof> {
+        self.lost_append.iter().chain(&self.proofs)
+    }
+
+    /// The anomaly with all proofs; `None` without any.
+    pub fn to_anomaly(&self) -> Option<Anomaly> {
+        Anomaly::of_isolation(self.shown().cloned().collect(), self.counts.committed)
+    }
+
     /// Elle's name of the first anomaly.
     pub fn anomaly(&self) -> Option<String> {
         self.proofs.first().map(Proof::name)
@@ -48,14 +61,22 @@ impl Judgement {
 /// Like [`check`](super::check), with all that was found.
 pub fn judge(history: &History, model: Isolation) -> Judgement {
     let (versions, counts) = beside(history.len(), || Versions::of(history), || Counts::of(history));
-    if counts.committed == 0 {
-        let detail = format!(
-            "none of {} committed",
-            plural(history.len() as u64, "transaction")
-        );
+    // Every order of the transactions explains a history without a read.
+    if history.steps.iter().all(|step| history.result(step).is_none()) {
+        let detail = match counts.committed {
+            0 => format!(
+                "none of {} committed",
+                plural(history.len() as u64, "transaction")
+            ),
+            committed => format!(
+                "none of {} has a read, so the history cannot show whether the writes took effect",
+                plural(committed, "committed transaction")
+            ),
+        };
         return Judgement {
             check: CheckName::Isolation.check(CheckStatus::Inconclusive, detail),
             proofs: Vec::new(),
+            lost_append: None,
             strongest: None,
             counts,
         };
@@ -77,21 +98,26 @@ pub fn judge(history: &History, model: Isolation) -> Judgement {
     };
     let mut proofs = models.proofs(forbidding, &named);
     proofs.iter_mut().for_each(|proof| proof.holds = strongest);
+    let may_show_loss = status == CheckStatus::Violation
+        && model.order() == Order::Realtime
+        && proofs.first().is_some_and(|first| first.phenomenon.is_cycle());
     let mut judgement = Judgement {
+        lost_append: may_show_loss.then(|| of_lost_append(&versions)).flatten(),
         check: CheckName::Isolation.check(status, String::new()),
         proofs,
         strongest,
         counts,
     };
     let violation = judgement
-        .proofs
-        .first()
+        .shown()
+        .next()
         .filter(|_| status == CheckStatus::Violation);
-    judgement.check.witness = violation.map(Proof::witness);
+    let witness = violation.map(Proof::witness);
     judgement.check.detail = match violation {
         Some(proof) => describe_violation(history, model, proof, &judgement),
         None => describe_other(history, model, &judgement),
     };
+    judgement.check.witness = witness;
     judgement
 }
 
@@ -109,11 +135,11 @@ fn describe_violation(history: &History, model: Isolation, proof: &Proof, judgem
             .collect();
         text += &format!(" ({})", lines.join(", "));
     }
-    if let Some(broken) = proof.broken {
+    if let Some(broken) = judgement.weakest_broken() {
         text += &format!(". Weakest model broken: {broken}");
     }
     text += &format!("; {}", strongest(judgement));
-    let others: Vec<String> = judgement.proofs.iter().skip(1).map(Proof::name).collect();
+    let others: Vec<String> = judgement.shown().skip(1).map(Proof::name).collect();
     if !others.is_empty() {
         text += &format!("; also found: {}", others.join(", "));
     }

@@ -227,6 +227,7 @@ impl<'a> Models<'a> {
                 || explain(hops).finish(None, 1).keys().len() > 1
         };
         let mut hops = cycle::shortest(view, &components, is_telling);
+        proof::join_chains(self.versions, &mut hops, |node| graph.member(node));
         proof::normalize(&mut hops, model, |node| {
             (self.versions.history.transaction(graph.member(node)).start, node)
         });

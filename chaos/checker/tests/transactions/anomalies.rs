@@ -151,6 +151,80 @@ fn anomalies_that_snapshot_isolation_forbids() {
 }
 
 #[test]
+fn a_lost_append_is_shown_by_two_transactions_however_many_follow_it() {
+    let mut text = String::new();
+    let mut run = |process, steps: &str| {
+        for kind in ["invoke", "ok"] {
+            text += &format!("{{:type :{kind}, :process {process}, :value [{steps}]}}\n");
+        }
+    };
+    (1..=300).for_each(|element| run(0, &format!("[:append 1 {element}]")));
+    let kept = Vec::from_iter(
+        (1..=300)
+            .filter(|element| *element != 7)
+            .map(|element| element.to_string()),
+    );
+    run(1, &format!("[:r 1 [{}]]", kept.join(" ")));
+    let history = loaded(text);
+    let judgement = judge(&history, StrictSerializable);
+    let detail = &judgement.check.detail;
+    assert!(
+        detail.starts_with("lost append, ") && detail.contains("without the 7 that T1 appended"),
+        "{detail}"
+    );
+    assert_eq!(judgement.to_anomaly().unwrap().proofs[0].transactions.len(), 2);
+    // The edges of one process and those on one list are joined.
+    assert_eq!(
+        judge(&history, StrongSessionSerializable).proofs[0].edges.len(),
+        2
+    );
+    assert_eq!(check(&history, Serializable).status, CheckStatus::Pass);
+}
+
+#[test]
+fn a_history_without_an_answered_read_is_no_pass() {
+    let history = rounds(&[
+        "[:append :x 1] | fail [:r :x nil]",
+        "[:append :x 2] | info [:r :x nil]",
+    ]);
+    assert_eq!(
+        check(&history, StrictSerializable).status,
+        CheckStatus::Inconclusive
+    );
+}
+
+#[test]
+fn registers_may_start_with_a_value() {
+    let judged = |steps: &[&str]| {
+        let mut history = rounds(steps);
+        history
+            .set_initial("0")
+            .map(|()| check(&history, StrictSerializable))
+    };
+    let status = |steps: &[&str]| judged(steps).unwrap().status;
+    assert_eq!(
+        status(&["[:r :x 0] [:w :x 2]", "[:r :x 2] [:r :y 0]"]),
+        CheckStatus::Pass
+    );
+    assert_eq!(status(&["[:w :x 2] [:r :y nil]"]), CheckStatus::Violation);
+    let stale = judged(&["[:w :x 2]", "[:r :x 0]"]).unwrap().detail;
+    assert!(
+        stale.contains("read key :x as 0, which T1 overwrote with 2"),
+        "{stale}"
+    );
+    assert!(
+        judged(&["[:w :x 0]"])
+            .unwrap_err()
+            .contains("also written to key :x")
+    );
+    assert!(
+        judged(&["[:append :x 1]"])
+            .unwrap_err()
+            .contains("requires registers")
+    );
+}
+
+#[test]
 fn anomalies_that_only_stronger_models_forbid() {
     assert_anomaly(
         &["[:r :x []] [:append :y 1] | [:r :y []] [:append :x 2]"],

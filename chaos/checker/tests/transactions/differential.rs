@@ -37,12 +37,19 @@ fn compare(has_registers: bool) {
             .filter(|one| oracle::satisfies(&sample, *one))
             .collect();
         let mut sentences = BTreeSet::new();
+        let committed = sample
+            .transactions
+            .iter()
+            .filter(|one| one.outcome == EventKind::Ok);
+        let has_read = committed
+            .flat_map(|one| &one.steps)
+            .any(|(_, step)| matches!(step, Step::Read(_)));
         for model in Isolation::ALL.iter().copied() {
             let judgement = judge(&history, model);
             let context = format!("{model}: {}\n{text}", judgement.check.detail);
             match (judgement.check.status, holding.contains(&model)) {
-                (CheckStatus::Inconclusive, _) if judgement.counts.committed == 0 => continue,
-                (CheckStatus::Pass, true) => passes += 1,
+                (CheckStatus::Inconclusive, _) if !has_read => continue,
+                (CheckStatus::Pass, true) if has_read => passes += 1,
                 (CheckStatus::Violation, false) => violations += 1,
                 // Only an unknown order of writes can hide a violation, and a replay of so few transactions misses no pass.
                 (CheckStatus::Inconclusive, false) if model.level() == Level::SnapshotIsolation => {
@@ -58,6 +65,10 @@ fn compare(has_registers: bool) {
             assert_eq!(judgement.strongest, holding.last().copied(), "{context}");
             if judgement.check.status == CheckStatus::Violation {
                 assert!(model.implies(judgement.weakest_broken().unwrap()), "{context}");
+            }
+            if let Some(proof) = &judgement.lost_append {
+                verify(&sample, proof).unwrap_or_else(|flaw| panic!("{flaw} in {proof:#?} for {context}"));
+                assert_eq!(proof.transactions.len(), 2, "{context}");
             }
             for proof in &judgement.proofs {
                 assert!(!holding.contains(&proof.broken.unwrap()), "{context}");

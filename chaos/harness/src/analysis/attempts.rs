@@ -28,6 +28,17 @@ impl Attempts {
         Attempts { tried, answered }
     }
 
+    /// These attempts, each with whether it was answered.
+    pub(crate) fn of(attempts: impl Iterator<Item = (Period, bool)>) -> Attempts {
+        let mut attempts = Vec::from_iter(attempts);
+        attempts.sort_by_key(|(period, _)| period.until);
+        let mut all = Attempts::default();
+        for (period, is_answered) in attempts {
+            all.add(period, is_answered);
+        }
+        all
+    }
+
     /// The attempts of a watch, which waits from the acknowledgement of each of `changes` until `end`, or until its first message after
     /// that change was requested: the message may overtake the acknowledgement.
     pub(crate) fn of_watch(changes: &[AckedWrite], mut messages: Vec<Nanos>, end: Nanos) -> Attempts {

@@ -92,22 +92,23 @@ impl<'a> Applied<'a> {
     }
 }
 
-/// When a node had first applied more than any had committed at `from`, and had no backlog. `None` if it never had. `samples` are in order
-/// of time.
-pub(crate) fn caught_up(samples: &[NodeSample], node: &str, from: Nanos) -> Option<Nanos> {
-    let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time <= from));
-    match before.iter().map(|sample| sample.commit).max() {
-        // The store has no index.
-        None | Some(0) => Some(from),
-        Some(committed) => {
-            let mut ahead = (before.len()..)
-                .zip(later)
-                .filter(|(_, sample)| sample.node == node && sample.applied > committed);
-            ahead
-                .find(|(at, _)| !has_backlog(samples, *at))
-                .map(|(_, sample)| sample.time)
-        }
-    }
+/// The highest index that any node had committed at `time`; `None` if the store has no index. `samples` are in order of time.
+pub(crate) fn committed(samples: &[NodeSample], time: Nanos) -> Option<u64> {
+    let before = samples.iter().take_while(|sample| sample.time <= time);
+    let committed = before.map(|sample| sample.commit.max(sample.applied)).max();
+    committed.filter(|index| *index > 0)
+}
+
+/// When a node had first applied more than was `committed` at `from`, and had no backlog. `None` if it never had.
+pub(crate) fn caught_up(samples: &[NodeSample], node: &str, from: Nanos, committed: u64) -> Option<Nanos> {
+    let later = samples
+        .iter()
+        .enumerate()
+        .skip_while(|(_, sample)| sample.time <= from);
+    let mut ahead = later.filter(|(_, sample)| sample.node == node && sample.applied > committed);
+    ahead
+        .find(|(at, _)| !has_backlog(samples, *at))
+        .map(|(_, sample)| sample.time)
 }
 
 /// Whether the node of this sample is still being sent committed entries: it has no others, and a longer log is seen before its next
@@ -186,7 +187,7 @@ mod tests {
             let rounds = (0..).zip([([10, 10], [50, 52]), ([55, 55], [60, 62]), (restored, other)]);
             let samples =
                 rounds.flat_map(|(time, (n1, n2))| [sample("n1", time, n1), sample("n2", time, n2)]);
-            caught_up(&Vec::from_iter(samples), "n1", 0)
+            caught_up(&Vec::from_iter(samples), "n1", 0, 50)
         };
         assert_eq!(caught_up_with([65, 65], [70, 72]), None);
         assert_eq!(caught_up_with([65, 66], [70, 72]), Some(2), "under load");

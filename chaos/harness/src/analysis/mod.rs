@@ -1,5 +1,6 @@
 //! What the history and the samples of a run show.
 //!
+//! * [`timeline`]: where the manual of a store allows a rollback, and whose answers are in doubt.
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
@@ -20,6 +21,7 @@ pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod situations;
 mod throughput;
+pub(crate) mod timeline;
 pub(crate) mod writes;
 
 use record::{FaultWindow, Nanos};

@@ -15,6 +15,10 @@ pub(crate) struct Leadership<'a> {
     pub(crate) node: &'a str,
     /// The time of the node's first sample as the leader.
     pub(crate) from: Nanos,
+    /// A time before which the node did not lead yet. A sample is from some time after the one before it.
+    pub(crate) began_after: Nanos,
+    /// A time until which the node has certainly led: that of its last sample but one as the leader.
+    pub(crate) certain_until: Nanos,
     /// The time of the node's last sample as the leader.
     pub(crate) last_seen: Nanos,
     /// The time of the node's restart or first sample in another role; `Nanos::MAX` without either.
@@ -66,8 +70,12 @@ impl<'a> Replication<'a> {
         let mut restarts = restarts.into_iter().peekable();
         let (mut leaderships, mut steps) = (Vec::<Leadership<'_>>::new(), Vec::new());
         let (mut open, mut last_index) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
+        let mut last_times = BTreeMap::<&str, [Nanos; 2]>::new();
         for sample in samples.iter().filter(|sample| sample.role != Role::Unreachable) {
             let (node, time, applied) = (sample.node.as_str(), sample.time, sample.applied);
+            let times = last_times.entry(node).or_default();
+            let [last_but_one, last] = *times;
+            *times = [last, time];
             while let Some((at, restarted)) = restarts.next_if(|(at, _)| *at <= time) {
                 last_index.remove(restarted);
                 if let Some(number) = open.remove(restarted) {
@@ -80,13 +88,16 @@ impl<'a> Replication<'a> {
                     leaderships.push(Leadership {
                         node,
                         from: time,
+                        began_after: last_but_one,
+                        certain_until: time,
                         last_seen: time,
                         until: Nanos::MAX,
                         indexes: Vec::new(),
                     });
                 }
-                leaderships[number].last_seen = time;
-                leaderships[number].indexes.push((time, applied));
+                let leadership = &mut leaderships[number];
+                leadership.certain_until = std::mem::replace(&mut leadership.last_seen, time);
+                leadership.indexes.push((time, applied));
             } else if let Some(number) = open.remove(node) {
                 leaderships[number].until = time;
             }
@@ -167,23 +178,14 @@ impl<'a> Replication<'a> {
             .map(|step| step.time)
     }
 
-    /// From `since` on, until when a follower was seen to stay behind its leader by more than `lag`: until it had caught up, led, or made
-    /// progress that cannot be compared with a leader's.
-    pub(crate) fn lags_until(&self, node: &str, since: Nanos, lag: Nanos) -> Option<Nanos> {
-        let keeps_up = |step: &Step<'_>| {
-            let copied = self
-                .source_of(step)
-                .and_then(|leader| leader.last_at_most(step.applied));
-            copied.is_some_and(|until| step.time.saturating_sub(until) <= lag)
-        };
-        // An index that never was close to a leader's counts something else.
-        self.steps_in(0, since).iter().find(|step| keeps_up(step))?;
-        let mut leaderships = self.leaderships.iter();
-        let promotion = leaderships.find(|one| one.node == node && one.until > since && self.prevails(one));
-        let promotion = promotion.map_or(Nanos::MAX, |one| one.from);
-        let mut steps = self.steps_in(since, promotion).iter();
-        let end = steps.find(|step| step.node == node && (keeps_up(step) || self.source_of(step).is_none()));
-        Some(end.map_or(promotion, |step| step.time))
+    /// When a node was first seen to be the only leader, at `since` or later.
+    pub(crate) fn leads_alone(&self, node: &str, since: Nanos) -> Option<Nanos> {
+        let own = self
+            .leaderships
+            .iter()
+            .filter(|one| one.node == node && one.last_seen >= since);
+        let mut times = own.flat_map(|one| &one.indexes).map(|(time, _)| *time);
+        times.find(|time| *time >= since && self.sole_leader_at(*time).is_some())
     }
 
     /// Up to when the `new` leader had copied the `old` one, and still had those writes at its promotion.

@@ -11,13 +11,18 @@ use super::failover::Failover;
 use super::latency::HARMLESS_DELAY_MAX;
 use super::{Data, Fault, Impact};
 use crate::analysis::{Period, lag};
-use crate::syntax::Shape;
+use crate::syntax::{Links, Shape};
 use crate::testbed::Route;
 
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
 const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
 const DELAYS_PER_FAILOVER: u32 = 4;
+/// A request meets a delay of its client's link up to so many times: in one round trip for itself, and in three for a new connection.
+const DELAYS_PER_CONNECTION: u32 = 8;
+
+/// When a write was first acknowledged after some time: by this node, or by any.
+type FirstAck<'a> = &'a dyn Fn(Option<&str>, Nanos) -> Option<Nanos>;
 
 /// The nodes that a fault keeps from serving. `None` if that is unknown.
 pub(super) type Impaired<'a> = Option<BTreeSet<&'a str>>;
@@ -32,6 +37,8 @@ pub(crate) struct Tolerance {
     /// Whether the store is the reference store, whose leader steps down if its disk stalls.
     pub(crate) is_reference: bool,
     pub(crate) failover_time: Option<Duration>,
+    /// How long the clients wait for an answer, or the deadline for one if that is shorter.
+    pub(crate) timeout: Duration,
     /// Whether the store's failover time tells which delays are harmless.
     pub(crate) survives_delays: bool,
     /// Whether a node keeps up although its syncs are slow. One that syncs each write by itself falls behind without bound.
@@ -108,7 +115,7 @@ impl Availability {
         tolerance: Tolerance,
         faults: &[InjectedFault<'_>],
         samples: &[NodeSample],
-        first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
+        first_ack: FirstAck<'_>,
     ) -> Availability {
         let joining = faults
             .iter()
@@ -249,9 +256,22 @@ impl Tolerance {
         self.settle_time.is_some()
     }
 
-    /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store.
+    /// The delay of a fault, if the store has to serve in spite of it.
+    pub(crate) fn harmless_delay(self, fault: &Fault) -> Option<Duration> {
+        fault
+            .delay()
+            .filter(|_| self.impact(fault, Duration::ZERO) == Impact::None)
+    }
+
+    /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store, and only
+    /// their timeout what is slow for its clients.
     fn impact(self, fault: &Fault, delayed: Duration) -> Impact {
+        let is_of_clients = fault
+            .on_links()
+            .is_some_and(|links| links.route == Route::All(Links::Clients));
+        let fits = |delay| (delayed + delay) * DELAYS_PER_CONNECTION <= self.timeout;
         let impact = match fault.impact() {
+            _ if is_of_clients && fault.delay().is_some_and(fits) => return Impact::None,
             _ if self.needs_to_settle() && matches!(fault, Fault::Transfer(_)) => Impact::Cluster,
             Impact::Targets if !self.is_reference && !takes_away(fault) => Impact::TargetsOrLeader,
             impact => impact,
@@ -344,16 +364,18 @@ fn spans(
     spans
 }
 
-/// When the effect of a fault ends. A node that lost part of its log does not count until a leader has restored it.
-fn ends(
-    window: &FaultWindow,
-    fault: &Fault,
-    samples: &[NodeSample],
-    first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
-) -> Nanos {
+/// When the effect of a fault ends. A node that lost part of its log does not count until its index shows that a leader has restored it,
+/// or without an index, until it has acknowledged a write.
+fn ends(window: &FaultWindow, fault: &Fault, samples: &[NodeSample], first_ack: FirstAck<'_>) -> Nanos {
     match window.healed {
         Some(healed) if fault.node_effects().data != Data::Kept => {
-            let restored = |node: &String| lag::caught_up(samples, node, first_ack(healed)?);
+            let restored = |node: &String| {
+                let served = first_ack(None, healed)?;
+                match lag::committed(samples, served) {
+                    Some(committed) => lag::caught_up(samples, node, served, committed),
+                    None => first_ack(Some(node), healed),
+                }
+            };
             let restored = window
                 .targets
                 .iter()

@@ -61,6 +61,7 @@ mod tests {
             fails_over: true,
             is_reference: false,
             failover_time: Some(Duration::from_secs(1)),
+            timeout: Duration::from_secs(1),
             survives_delays: true,
             survives_slow_disks: true,
             settle_time,

@@ -5,9 +5,9 @@
 //! admission, both engines and the verdict pick it up from there.
 
 mod availability;
+mod deadline;
 mod effects;
 pub(crate) mod episode;
-mod estimator;
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub, reason = "it is not in the list")]
 mod example;
@@ -37,8 +37,8 @@ use crate::analysis::situations::Effect as Contribution;
 use crate::store::Capability;
 use crate::syntax::Problem;
 pub(crate) use availability::{Availability, InjectedFault, Needs, Tolerance};
+pub(crate) use deadline::{Basis, Deadline, FAILOVERS_PER_DEADLINE};
 use episode::Step;
-pub(crate) use estimator::{Basis, Deadline, DeadlineEstimator, FAILOVERS_PER_DEADLINE};
 use fields::Fields;
 pub(crate) use kind::Context;
 use kind::FaultKind;

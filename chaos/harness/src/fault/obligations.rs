@@ -132,7 +132,7 @@ impl Obligations {
             .collect();
         let log = testbed.monitor().log();
         let availability = |samples: &[NodeSample]| {
-            Availability::new(&names, &[], self.tolerance, &relevant, samples, &Some)
+            Availability::new(&names, &[], self.tolerance, &relevant, samples, &|_, at| Some(at))
         };
         let availability = if relevant.iter().any(damages) {
             log.with_samples(availability)

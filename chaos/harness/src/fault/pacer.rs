@@ -8,13 +8,11 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
 use loadgen::RunClock;
 use record::{Event, EventKind, Function, Nanos};
 
-use super::estimator::TimedStep;
-use super::{DeadlineEstimator, Obligations};
+use super::{Deadline, Obligations};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Testbed;
 
@@ -35,7 +33,7 @@ pub(crate) const TRAFFIC_PATIENCE: Nanos = 10 * SECOND;
 pub(crate) struct Pacer(Arc<Mutex<State>>);
 
 struct State {
-    estimator: DeadlineEstimator,
+    deadline: Deadline,
     is_adaptive: bool,
     /// The start of the open write of each process.
     open: HashMap<u64, Nanos>,
@@ -72,35 +70,15 @@ impl State {
     }
 
     fn is_late(&self, now: Nanos) -> bool {
-        now > self.last_step + self.estimator.recovery().limit.as_nanos() as Nanos + MARGIN
-    }
-
-    /// A recovery within the [`MARGIN`] must not extend a measured deadline. The verdict decides whether the store was late: it may have
-    /// served while the run waited for a leader.
-    fn learn_recovery(&mut self, took: Nanos) {
-        let limit = self
-            .estimator
-            .recovery()
-            .limit
-            .max(self.estimator.measured().limit);
-        if Duration::from_nanos(took) <= limit {
-            self.learn(took, TimedStep::Recovery);
-        }
-    }
-
-    fn learn(&mut self, took: Nanos, what: TimedStep) {
-        // A deadline that was missed must stay missed.
-        if !self.has_missed_deadline {
-            self.estimator.learn(Duration::from_nanos(took), what);
-        }
+        now > self.last_step + self.deadline.limit.as_nanos() as Nanos + MARGIN
     }
 }
 
 impl Pacer {
     /// A pacer that only prolongs the load.
-    pub(crate) fn new(estimator: DeadlineEstimator) -> Pacer {
+    pub(crate) fn new(deadline: Deadline) -> Pacer {
         Pacer(Arc::new(Mutex::new(State {
-            estimator,
+            deadline,
             is_adaptive: false,
             open: HashMap::new(),
             acknowledged: VecDeque::new(),
@@ -134,9 +112,9 @@ impl Pacer {
         }
     }
 
-    /// The deadline estimator, with the store's times so far.
-    pub(crate) fn estimator(&self) -> DeadlineEstimator {
-        self.lock().estimator.clone()
+    /// The deadline for a recovery.
+    pub(crate) fn deadline(&self) -> Deadline {
+        self.lock().deadline.clone()
     }
 
     /// Whether the store has failed to recover in time, and need not be waited for any more.
@@ -216,22 +194,17 @@ impl Pacer {
         if !has_waited {
             return true;
         }
-        let (recovered, last_step) = (testbed.now(), self.lock().last_step);
-        self.lock().learn_recovery(recovered - last_step);
-        let goes_on = !needs_recovery || testbed.wait_until(recovered + AFTERMATH).await;
+        let goes_on = !needs_recovery || testbed.wait_until(testbed.now() + AFTERMATH).await;
         self.lock().delay += testbed.now() - from;
         goes_on
     }
 
-    /// Records that a step took this period. A heal includes the restart of nodes.
-    pub(super) fn after(&self, from: Nanos, until: Nanos, is_heal: bool) {
+    /// Records that a step took this period.
+    pub(super) fn after(&self, from: Nanos, until: Nanos) {
         let mut state = self.lock();
         state.last_step = until;
         if state.is_adaptive {
             state.delay += until - from;
-        }
-        if is_heal {
-            state.learn(until - from, TimedStep::Restart);
         }
     }
 
@@ -289,18 +262,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_recovery_within_the_deadline_extends_it() {
-        for (took, limit) in [(59, 236), (61, 60)] {
-            let pacer = Pacer::new(DeadlineEstimator::new(None, Duration::ZERO));
-            pacer.lock().learn_recovery(took * SECOND);
-            assert!(!pacer.has_missed_deadline(took * SECOND));
-            assert_eq!(pacer.lock().estimator.recovery().limit.as_secs(), limit);
-        }
-    }
-
-    #[test]
     fn the_load_goes_on_until_the_store_has_recovered_or_is_late() {
-        let pacer = Pacer::new(DeadlineEstimator::new(None, Duration::ZERO));
+        let pacer = Pacer::new(Deadline::measured(std::time::Duration::ZERO, None));
         let write = |at: Nanos| {
             for kind in [EventKind::Invoke, EventKind::Ok] {
                 pacer.follow(&Event::bare(
@@ -317,9 +280,12 @@ mod tests {
         (0..RECOVERY_WRITES).for_each(|_| write(1));
         assert!(!may_end(11), "a fault is still to be healed");
         assert!(pacer.may_end(11 * SECOND, 10 * SECOND, false));
-        pacer.after(4 * SECOND, 25 * SECOND, true);
+        pacer.after(4 * SECOND, 25 * SECOND);
         pacer.end_faults();
-        assert!(!may_end(25 + 84) && may_end(25 + 87), "four times the restart");
+        assert!(
+            !may_end(25 + 60) && may_end(25 + 63),
+            "a slow restart earns no time"
+        );
         (0..RECOVERY_WRITES).for_each(|_| write(30));
         assert!(may_end(30));
     }

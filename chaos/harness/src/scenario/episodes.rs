@@ -6,7 +6,7 @@ use engine::groups::Shape;
 
 use super::{Scenario, Spanned};
 use crate::fault::episode::{EpisodePlan, Load, Step};
-use crate::fault::{NodeEffects, Obligations, Tolerance};
+use crate::fault::{Deadline, NodeEffects, Obligations, Tolerance};
 use crate::store::{Assumption, Store};
 use crate::syntax::Time;
 
@@ -59,10 +59,19 @@ impl Scenario {
                 .and_then(|file| Some(file.shards?.tolerated_failures)),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
+            timeout: match self.checks.recovers_within {
+                super::Within::By(deadline) => self.workload.timeout.0.min(deadline.0),
+                super::Within::Off => self.workload.timeout.0,
+            },
             survives_delays,
             survives_slow_disks: store.file().is_none_or(|file| file.episodes.survives_slow_disks),
             settle_time,
         }
+    }
+
+    /// The deadline if none is written, for a cluster that has taken `start` until its first write.
+    pub(crate) fn measured_deadline(&self, start: Duration) -> Deadline {
+        Deadline::measured(start, self.failover_time.map(|time| time.0))
     }
 
     /// What a run waits for from the store; `None` if the scenario has neither episodes nor a deadline for recoveries.

@@ -10,12 +10,13 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use record::EventKind;
 use record::transaction::{Step, TransactionEvent};
+use stores::store::Guarantees;
 use stores::target::{TransactionClient, TransactionError, TransactionOptions};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::Transaction;
-use super::generator::Generator;
+use super::generator::{Generator, final_append};
+use super::{Transaction, may_read_old_snapshots};
 use crate::clients::roaming::{ClientKind, Roaming};
 use crate::monitor::Monitor;
 use crate::scenario::{At, Scenario, Transactions};
@@ -94,13 +95,22 @@ impl TransactionClients {
         self.tasks.shutdown().await;
     }
 
-    /// Reads every key that was ever in use. Gives up after `limit` without a commit.
-    pub(crate) async fn read_back(&mut self, limit: Duration) {
+    /// Reads every key that was ever in use. Gives up after `limit` without a commit. If the store may give a reader an old snapshot, each
+    /// read follows an append to its key.
+    pub(crate) async fn read_back(&mut self, limit: Duration, guarantees: &Guarantees) {
         let Some(reader) = &mut self.reader else { return };
         let reads = reader.shared().generator.final_reads();
-        for steps in reads.chunks(reader.steps_max) {
+        let appends = may_read_old_snapshots(guarantees);
+        for reads in reads.chunks(reader.steps_max.div_ceil(1 + usize::from(appends))) {
             let deadline = Instant::now() + limit;
-            while !reader.attempt(steps.to_vec(), true).await {
+            for attempt in 0.. {
+                let steps = reads.iter().flat_map(|read| {
+                    let append = appends.then(|| final_append(read.key(), attempt));
+                    append.into_iter().chain([read.clone()])
+                });
+                if reader.attempt(steps.collect(), true).await {
+                    break;
+                }
                 if Instant::now() > deadline {
                     return;
                 }

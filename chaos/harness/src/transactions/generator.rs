@@ -59,6 +59,14 @@ impl Generator {
     }
 }
 
+/// An append that goes with an attempt to read the final state of a key. No other has its element.
+pub(super) fn final_append(key: &str, attempt: u32) -> Step {
+    Step::Append {
+        key: key.to_owned(),
+        element: (APPENDS_PER_KEY + 1 + attempt).to_string(),
+    }
+}
+
 fn read(key: u64) -> Step {
     Step::Read {
         key: name(key),

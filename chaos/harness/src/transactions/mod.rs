@@ -3,8 +3,9 @@
 mod clients;
 mod generator;
 
-use record::transaction::TransactionEvent;
+use record::transaction::{Order, Step, TransactionEvent};
 use record::{EventKind, Nanos, RecordError, RunFolder};
+use stores::store::Guarantees;
 
 pub(crate) use clients::{TransactionClients, TransactionLog};
 
@@ -23,6 +24,12 @@ impl Transaction {
         (end.kind == EventKind::Ok).then_some(end.time)
     }
 
+    /// Whether it appends to any key.
+    pub(crate) fn writes(&self) -> bool {
+        let mut steps = self.invocation.steps.iter();
+        steps.any(|step| matches!(step, Step::Append { .. }))
+    }
+
     /// The transactions in the events of a run.
     pub(crate) fn all(events: Vec<TransactionEvent>) -> Vec<Transaction> {
         let (mut all, mut open) = (Vec::new(), std::collections::HashMap::new());
@@ -39,6 +46,12 @@ impl Transaction {
         }
         all
     }
+}
+
+/// Whether a transaction that only reads may see an old snapshot, by the manual of the store.
+pub(crate) fn may_read_old_snapshots(guarantees: &Guarantees) -> bool {
+    let model = guarantees.promised_isolation().model;
+    model.is_none_or(|model| model.order() != Order::Realtime)
 }
 
 /// The events of these transactions, in the order of their times, as in `transactions.jsonl`.

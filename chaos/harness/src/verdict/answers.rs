@@ -2,12 +2,13 @@
 
 use checker::history::History;
 use checker::internal::{Basis, Indexes, check_answers};
-use record::answers::Answer;
+use record::answers::{Answer, OperatorReply};
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
 use stores::store::Allows;
 
-use crate::analysis::history::{CheckContext, must_survive_damage, unsynced_losses};
+use crate::analysis::history::{CheckContext, without_doubted};
 use crate::analysis::seconds;
+use crate::analysis::timeline::{Judged, Terms, decide};
 use crate::scenario::{Reads, Scenario};
 
 /// What clients and the operator were told beside the history.
@@ -27,8 +28,67 @@ impl Answers<'_> {
         context: CheckContext<'_>,
         of_history: &[Check],
     ) -> Vec<Check> {
+        let judged = decide(context.timeline, false, |terms| {
+            let until = first_loss(context, terms);
+            let checks = if terms.trusts_all() {
+                self.check_until(scenario, history, context, of_history, until)
+            } else {
+                let (observations, answers) = self.without_doubted(terms);
+                let sound = Answers {
+                    observations: &observations,
+                    answers: &answers,
+                    // A watch that is behind may be waiting for a suspect node.
+                    final_reads_from: None,
+                };
+                sound.check_until(
+                    scenario,
+                    &without_doubted(history, terms),
+                    context,
+                    of_history,
+                    until,
+                )
+            };
+            let anomalies = Vec::new();
+            Judged { checks, anomalies }
+        });
+        judged.checks
+    }
+
+    /// A watch then goes on after a gap, as it does after a compaction.
+    fn without_doubted(self, terms: Terms<'_>) -> (Vec<Observation>, Vec<Answer>) {
+        let counts = |node: &str, time| !terms.doubts(Some(node), time);
+        let observations = self.observations.iter().filter(|observation| match observation {
+            Observation::Watch(message) => counts(&message.node, message.time),
+            Observation::Scan(scan) => counts(&scan.node, scan.time),
+            Observation::Stamped(answer) => counts(&answer.node, answer.time),
+        });
+        let mut answers = self.answers.to_vec();
+        answers.retain_mut(|answer| match answer {
+            Answer::WatchOpened(_) => true,
+            Answer::Changes(message) => counts(&message.node, message.time),
+            Answer::Page(page) => counts(&page.node, page.time),
+            Answer::StaleScan(scan) => counts(&scan.node, scan.time),
+            Answer::Session(answer) => counts(&answer.node, answer.time),
+            Answer::Refusal(refusal) => counts(&refusal.node, refusal.time),
+            Answer::Operator(call) => {
+                if matches!(&call.reply, OperatorReply::Done(done) if !counts(&done.node, done.time)) {
+                    call.reply = OperatorReply::Unknown;
+                }
+                true
+            }
+        });
+        (observations.cloned().collect(), answers)
+    }
+
+    fn check_until(
+        self,
+        scenario: &Scenario,
+        history: &History,
+        context: CheckContext<'_>,
+        of_history: &[Check],
+        until: Option<Nanos>,
+    ) -> Vec<Check> {
         let is_reference = scenario.tolerance().is_reference;
-        let until = first_excused_loss(context).filter(|_| !is_reference);
         // A read that is known to be stale says nothing against a watch.
         let is_in_order =
             |check: &Check| check.name != CheckName::Linearizable || check.status == CheckStatus::Pass;
@@ -48,7 +108,7 @@ impl Answers<'_> {
             scans_are_fresh: !may_be_stale,
             settled_at: self.final_reads_from.filter(|_| until.is_none()),
             until,
-            samples: context.events.samples,
+            samples: context.timeline.events.samples,
         };
         let mut checks = check_answers(history, self.observations, self.answers, &basis);
         if let Some(until) = until {
@@ -100,24 +160,15 @@ impl Answers<'_> {
     }
 }
 
-/// When the store may first have lost a write without breaking a promise. A watch may have received a write that no other client saw.
-fn first_excused_loss(context: CheckContext<'_>) -> Option<Nanos> {
-    let guarantees = context.demands.tighten(context.guarantees);
-    if guarantees.allows(Allows::Divergence) {
-        return Some(0);
-    }
-    let in_any_fault = guarantees.allows(Allows::LossInFailover) || guarantees.allows(Allows::LossInOutage);
-    let faults = context.events.faults.iter().zip(context.events.effects);
-    let faults = faults.filter_map(|(window, effect)| {
-        if in_any_fault {
-            return Some(window.injecting);
-        }
-        window
-            .healing
-            .filter(|_| effect.alters_files() && !must_survive_damage(context))
+/// When the store may first have lost a write without breaking a promise. A watch cannot go on beyond that: it names its place by an index.
+fn first_loss(context: CheckContext<'_>, terms: Terms<'_>) -> Option<Nanos> {
+    let rollbacks = terms.rollbacks.iter().filter(|rollback| {
+        rollback.is_loss() && context.demands.against(rollback.allowance.allows).is_none()
     });
-    faults
-        .chain(unsynced_losses(context).into_iter().map(|(at, _)| at))
+    let of_nodes = context.timeline.unsynced_losses.iter().map(|(at, _)| *at);
+    rollbacks
+        .map(|rollback| rollback.period.from)
+        .chain(of_nodes)
         .min()
 }
 

@@ -1,11 +1,11 @@
 //! Some faults break a cluster in a way that its store does not promise to survive. What fails from then on is no finding, but what had
 //! failed before stays one.
 
-use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
+use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Role};
 use stores::store::Ending;
 
 use super::{Measured, RunRecord, liveness, nodes};
-use crate::analysis::history::{CATCH_UP, CheckContext, must_survive_damage, undecided_loss};
+use crate::analysis::history::{CheckContext, undecided_loss};
 use crate::analysis::seconds;
 use crate::scenario::Scenario;
 
@@ -17,15 +17,16 @@ struct Breakage {
     explains: &'static [CheckStatus],
 }
 
-/// Makes the checks inconclusive that have only failed after the faults broke the cluster.
+/// Makes those `checks` of the cluster inconclusive that have only failed after the faults broke the cluster.
 pub(super) fn withdraw(
     scenario: &Scenario,
     record: &RunRecord,
     measured: &Measured,
     context: CheckContext<'_>,
+    of_history: &[Check],
     checks: &mut [Check],
 ) {
-    let Some(breakage) = loss_to_altered_files(context, checks)
+    let Some(breakage) = loss_to_altered_files(measured, context, of_history)
         .or_else(|| outage_after_altered_files(record, measured, context))
         .or_else(|| total_outage(scenario, record, measured, context))
     else {
@@ -35,7 +36,7 @@ pub(super) fn withdraw(
     let mut earlier = nodes::judge_samples(scenario, record, samples);
     earlier.extend(liveness::checks_until(
         scenario,
-        context.events.replicas,
+        context.timeline.events.replicas,
         record,
         measured,
         breakage.at,
@@ -57,25 +58,24 @@ pub(super) fn withdraw(
 }
 
 /// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader.
-fn loss_to_altered_files(context: CheckContext<'_>, checks: &[Check]) -> Option<Breakage> {
-    let proof = undecided_loss(checks)
-        .filter(|_| !must_survive_damage(context))?
-        .witness
-        .as_ref()?;
-    let writes = proof
-        .operations
-        .iter()
-        .filter(|(invoke, _)| invoke.f != Function::Read);
-    let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
-    let faults = context.events.faults.iter().zip(context.events.effects);
-    // A fault that was over long before the write cannot have caused its loss.
-    let altering = faults.filter(|(window, effect)| {
-        effect.alters_files() && window.healed.is_none_or(|at| at + CATCH_UP >= lost_write)
-    });
+fn loss_to_altered_files(
+    measured: &Measured,
+    context: CheckContext<'_>,
+    checks: &[Check],
+) -> Option<Breakage> {
+    // The final reads may have been answered by a node that still has the writes.
+    let is_undecided =
+        |check: &Check| check.name == CheckName::Linearizable && check.status == CheckStatus::Inconclusive;
+    let has_lost = match undecided_loss(checks) {
+        Some(_) => "had lost",
+        None if checks.iter().any(is_undecided) && !measured.writes.acked.is_empty() => "may have lost",
+        None => return None,
+    };
     Some(Breakage {
-        at: altering.filter_map(|(window, _)| window.healing).min()?,
-        why: "the cluster had lost committed writes to a node whose files were damaged or restored"
-            .to_owned(),
+        at: context.timeline.all_suspect_from()?,
+        why: format!(
+            "the cluster {has_lost} committed writes to a node whose files were damaged or restored"
+        ),
         explains: &[CheckStatus::Liveness, CheckStatus::Violation],
     })
 }
@@ -87,10 +87,17 @@ fn outage_after_altered_files(
     measured: &Measured,
     context: CheckContext<'_>,
 ) -> Option<Breakage> {
-    if must_survive_damage(context) || record.final_write() == Some(true) {
+    if context.timeline.must_survive_damage || record.final_write() == Some(true) {
         return None;
     }
-    let faults = || context.events.faults.iter().zip(context.events.effects);
+    let faults = || {
+        context
+            .timeline
+            .events
+            .faults
+            .iter()
+            .zip(context.timeline.events.effects)
+    };
     let is_away = |node: &String, at: Nanos| {
         faults().any(|(window, effect)| {
             (effect.blocks_replication || effect.alters_files())
@@ -98,7 +105,7 @@ fn outage_after_altered_files(
                 && (effect.begins(window)..=window.healed.unwrap_or(Nanos::MAX)).contains(&at)
         })
     };
-    let replicas = context.events.replicas;
+    let replicas = context.timeline.events.replicas;
     faults()
         .filter(|(_, effect)| effect.alters_files())
         .find_map(|(window, _)| {
@@ -149,13 +156,19 @@ fn total_outage(
 
 /// The faults that have ended processes.
 fn endings(context: CheckContext<'_>) -> impl Iterator<Item = &FaultWindow> {
-    let faults = context.events.faults.iter().zip(context.events.effects);
+    let faults = context
+        .timeline
+        .events
+        .faults
+        .iter()
+        .zip(context.timeline.events.effects);
     faults.filter_map(|(window, effect)| Ending::Restart.includes(*effect).then_some(window))
 }
 
 /// Whether a node was down before `time`, although no fault had ended it.
 fn has_crashed_before(context: CheckContext<'_>, time: Nanos) -> bool {
     let earlier = context
+        .timeline
         .events
         .samples
         .iter()

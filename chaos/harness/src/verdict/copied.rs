@@ -24,7 +24,7 @@ pub(crate) struct Incomplete {
 }
 
 impl Incomplete {
-    pub(super) fn recorded_checks(&self) -> &[Check] {
+    fn recorded_checks(&self) -> &[Check] {
         self.verdict.as_ref().map_or(&[], |verdict| &verdict.checks)
     }
 
@@ -118,7 +118,7 @@ pub(super) fn doubt_without_timeline(
     checks: &mut [Check],
     anomalies: &mut Vec<Anomaly>,
 ) {
-    if !context.events.samples.is_empty()
+    if !context.timeline.events.samples.is_empty()
         || !context
             .demands
             .tighten(context.guarantees)

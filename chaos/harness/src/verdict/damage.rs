@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 use checker::history::History;
-use record::{Event, NodeSample, Role};
+use record::{NodeSample, Role};
 
 use super::RunRecord;
-use crate::analysis::history::{CheckContext, corrupt_reads, must_survive_damage};
+use crate::analysis::history::{CheckContext, corrupt_reads};
 
 /// The samples that the invariants apply to. A damaged node may have another digest. Unless its store has to survive damage, it may also
 /// have forgotten its term and its index.
@@ -14,7 +14,7 @@ pub(super) fn binding_samples<'a>(record: &'a RunRecord, context: CheckContext<'
     let is_damaged = |sample: &NodeSample| record.errors.damage.covers(&sample.node, sample.time);
     let mut samples = Cow::Borrowed(&record.samples[..]);
     if samples.iter().any(is_damaged) {
-        let must_survive = must_survive_damage(context);
+        let must_survive = context.timeline.must_survive_damage;
         for sample in samples.to_mut().iter_mut().filter(|sample| is_damaged(sample)) {
             if must_survive {
                 (sample.digest, sample.compared) = (None, None);
@@ -26,23 +26,9 @@ pub(super) fn binding_samples<'a>(record: &'a RunRecord, context: CheckContext<'
     samples
 }
 
-/// Whether only damaged nodes and their followers have returned values that nobody wrote, in a store that need not survive damage.
+/// Whether only suspect nodes have returned values that nobody wrote.
 pub(super) fn explains_corrupt_reads(record: &RunRecord, context: CheckContext<'_>) -> bool {
-    if must_survive_damage(context) {
-        return false;
-    }
-    // The other nodes copy a leader.
-    let leads = |sample: &&NodeSample| {
-        sample.role == Role::Leader && record.errors.damage.covers(&sample.node, sample.time)
-    };
-    let spread = record.samples.iter().find(leads);
-    let is_damaged = |event: &Event| {
-        spread.is_some_and(|since| event.time > since.time)
-            || event
-                .node
-                .as_ref()
-                .is_some_and(|node| record.errors.damage.covers(node, event.time))
-    };
     let corrupt = History::new(&record.events).map_or(Vec::new(), |history| corrupt_reads(&history));
-    !corrupt.is_empty() && corrupt.iter().all(is_damaged)
+    let mut reads = corrupt.iter();
+    !corrupt.is_empty() && reads.all(|read| context.timeline.is_suspect(read.node.as_deref(), read.time))
 }

@@ -33,7 +33,7 @@ impl WrittenDeadlines {
     }
 }
 
-/// The deadlines at the end of the load, in a run that has measured its store.
+/// The deadlines of a run that has measured its store.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Deadlines {
     pub(crate) recovery: Deadline,
@@ -53,20 +53,29 @@ fn replacement(asked: Within, of_run: Option<Within>) -> Option<Deadline> {
 }
 
 impl RunRecord {
+    /// A deadline of the run, as it was before the first fault.
+    fn fixed_deadline(&self, scenario: &Scenario, which: fn(&Deadlines) -> &Deadline) -> Option<Deadline> {
+        let own = self.deadlines.as_ref()?;
+        Some(match which(own) {
+            raised if raised.was_raised() => scenario.measured_deadline(Duration::from_nanos(own.start)),
+            fixed => fixed.clone(),
+        })
+    }
+
     /// The deadline for a recovery, unless it is plainly that of the scenario.
     pub(super) fn recovery_deadline(&self, scenario: &Scenario) -> Option<Deadline> {
         replacement(
             scenario.checks.recovers_within,
             self.written.map(|own| own.recovers_within),
         )
-        .or_else(|| Some(self.deadlines.as_ref()?.recovery.clone()))
+        .or_else(|| self.fixed_deadline(scenario, |own| &own.recovery))
     }
 
     /// The time that the nodes have to agree, also if no check demands that.
     pub(crate) fn convergence_deadline(&self, scenario: &Scenario) -> Deadline {
         let asked = scenario.checks.converges;
         replacement(asked, self.written.map(|own| own.converges))
-            .or_else(|| Some(self.deadlines.as_ref()?.convergence.clone()))
+            .or_else(|| self.fixed_deadline(scenario, |own| &own.convergence))
             .unwrap_or_else(|| {
                 Deadline::new(
                     asked.without_sentinel().deadline().unwrap_or(CONVERGE_TIMEOUT),

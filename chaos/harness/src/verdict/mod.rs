@@ -32,6 +32,8 @@ mod wait;
 #[cfg(test)]
 mod history_tests;
 #[cfg(test)]
+mod record_tests;
+#[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
@@ -40,7 +42,10 @@ use std::time::Duration;
 use checker::Options;
 use checker::history::History;
 use record::transaction::Isolation;
-use record::{Anomaly, Check, CheckName, CheckStatus, FaultWindow, Halt, Nanos, NodeSample, Outcome, Phase};
+use record::{
+    Anomaly, Check, CheckName, CheckStatus, Event, EventKind, FaultWindow, Function, Halt, Nanos, NodeSample,
+    Outcome, Phase,
+};
 use stores::declared::Adapter;
 
 pub(crate) use self::adapter::ClientBreak;
@@ -62,8 +67,9 @@ pub(crate) use self::run_record::{LoadPeriod, RunRecord};
 pub(crate) use self::transactions::has_enough_commits;
 pub(crate) use self::wait::{Round, Wait};
 use crate::analysis::coverage;
-use crate::analysis::history::{self, CheckContext, Events, Guarded, Judged};
+use crate::analysis::history::{self, CheckContext, Guarded};
 use crate::analysis::recovery::{self, Leaders};
+use crate::analysis::timeline::{Events, Judged, Timeline};
 use crate::analysis::writes::Writes;
 use crate::fault::{Availability, InjectedFault, PlannedFault, Process};
 use crate::scenario::{LostWrites, Scenario, Target};
@@ -92,15 +98,18 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
     let nodes = &replicas(&record.nodes, guarantees, &record.samples);
     let measured = &measure(scenario, nodes, record);
     let record = &*record;
+    let effects = record.effects(scenario);
+    let events = Events {
+        faults: &record.windows,
+        effects: &effects,
+        samples: &record.samples,
+        replicas: nodes,
+    };
+    let (demands, has_shards) = (&scenario.demands, scenario.cluster.target.has_shards());
     let context = CheckContext {
         guarantees,
-        demands: &scenario.demands,
-        events: Events {
-            faults: &record.windows,
-            effects: &record.effects(scenario),
-            samples: &record.samples,
-            replicas: nodes,
-        },
+        demands,
+        timeline: &Timeline::new(events, guarantees, demands, has_shards),
     };
     let (Guarded { judged, notes, .. }, coverage) =
         history_checks(scenario, record, context, &options.history);
@@ -108,11 +117,13 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
         mut checks,
         mut anomalies,
     } = judged;
+    let of_history = checks.len();
     match &record.incomplete {
         None => cluster_checks(scenario, record, measured, context, &mut checks, &mut anomalies),
         Some(_) => copied::doubt_without_timeline(scenario, context, &mut checks, &mut anomalies),
     }
-    consequences::withdraw(scenario, record, measured, context, &mut checks);
+    let (of_history, of_cluster) = checks.split_at_mut(of_history);
+    consequences::withdraw(scenario, record, measured, context, of_history, of_cluster);
     locks::judge(
         scenario,
         record,
@@ -121,13 +132,9 @@ pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &Check
         &mut checks,
         &mut anomalies,
     );
-    let of_cluster = record
-        .incomplete
-        .as_ref()
-        .map_or(&checks[..], Incomplete::recorded_checks);
     let run = transactions::RunFacts {
+        is_cut_short: record.halt.is_some() || record.interrupted,
         model: options.isolation,
-        ..transactions::RunFacts::new(record.halt.is_some() || record.interrupted, of_cluster)
     };
     transactions::judge(
         scenario,
@@ -201,7 +208,10 @@ fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Mea
             injected.first_side = step.between.first().map(Vec::len);
         }
     }
-    let first_ack = |from| writes.first_ack_from(from);
+    let first_ack = |node: Option<&str>, from| match node {
+        None => writes.first_ack_from(from),
+        Some(node) => first_ack_at(&record.events, node, from),
+    };
     let availability = Availability::new(
         nodes,
         &without_data(scenario, nodes, record),
@@ -220,6 +230,17 @@ fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Mea
         measure_faults(scenario, record, &measured);
     }
     measured
+}
+
+/// When a node has first acknowledged a write after `from`.
+fn first_ack_at(events: &[Event], node: &str, from: Nanos) -> Option<Nanos> {
+    let acknowledgements = events.iter().filter(|event| {
+        event.kind == EventKind::Ok && event.f != Function::Read && event.node.as_deref() == Some(node)
+    });
+    acknowledgements
+        .map(|event| event.time)
+        .filter(|time| *time > from)
+        .min()
 }
 
 /// Gives each fault window its recovery, and the evidence that follows from the history and the samples.
@@ -272,7 +293,7 @@ fn cluster_checks(
     checks: &mut Vec<Check>,
     anomalies: &mut Vec<Anomaly>,
 ) {
-    let nodes = context.events.replicas;
+    let nodes = context.timeline.events.replicas;
     checks.extend(observations::unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, context));
     if let Some(comparison) = &record.comparison

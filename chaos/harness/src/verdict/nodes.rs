@@ -7,7 +7,7 @@ use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::{RunRecord, damage, reason};
-use crate::analysis::history::{self, CheckContext, is_violation};
+use crate::analysis::history::{CheckContext, is_violation};
 use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
 use crate::scenario::Scenario;
@@ -26,7 +26,7 @@ pub(super) fn invariant_checks(
     if !checks.iter().any(is_violation) {
         return checks;
     }
-    let losses = history::unsynced_losses(context);
+    let losses = &context.timeline.unsynced_losses;
     if losses.is_empty() {
         return checks;
     }
@@ -44,7 +44,7 @@ pub(super) fn invariant_checks(
             .filter(is_violation)
             .collect()
     };
-    let scopes = context.events.replicas.iter().map(Some).chain([None]);
+    let scopes = context.timeline.events.replicas.iter().map(Some).chain([None]);
     let within: Vec<Check> = scopes.flat_map(violations).collect();
     for check in checks.iter_mut().filter(|check| is_violation(check)) {
         let demand = CheckName::parse(&check.name).and_then(|name| context.demands.source(name));
@@ -62,8 +62,8 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.comparison.is_none())
         .filter(|_| scenario.cluster.target.assumes(Assumption::ExactSamples));
-    let replicas = record.awaited(record.errors.damage.sound(context.events.replicas));
-    if settled.is_some() && replicas.len() < context.events.replicas.len().min(2) {
+    let replicas = record.awaited(record.errors.damage.sound(context.timeline.events.replicas));
+    if settled.is_some() && replicas.len() < context.timeline.events.replicas.len().min(2) {
         checks.push(CheckName::Converges.check(
             CheckStatus::Skipped,
             "fewer than two nodes serve data that was not damaged".to_owned(),
@@ -71,7 +71,9 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
     } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
         let converges = convergence_check(record.is_external);
         // The nodes need not get back to an index that they were allowed to lose.
-        let last_loss = history::unsynced_losses(context)
+        let last_loss = context
+            .timeline
+            .unsynced_losses
             .iter()
             .map(|(at, _)| *at)
             .max()
@@ -80,6 +82,7 @@ pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record
         let mut samples = Cow::Borrowed(&record.samples[since..]);
         // Damage may have changed the index that a node reports.
         for damaged in context
+            .timeline
             .events
             .replicas
             .iter()

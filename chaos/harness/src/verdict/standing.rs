@@ -1,11 +1,12 @@
 //! Whether an anomaly of locks or transactions counts against the store.
 
-use record::{Anomaly, CheckStatus, Citation, FaultWindow, Nanos};
+use record::{Anomaly, CheckStatus, Citation, FaultWindow};
 use stores::declared::Adapter;
 use stores::store::Statement;
 
-use crate::analysis::history::{CheckContext, Loss, must_survive_damage};
+use crate::analysis::history::CheckContext;
 use crate::analysis::seconds;
+use crate::analysis::timeline::{Rollback, Span};
 use crate::scenario::Scenario;
 
 pub(super) struct Excuse {
@@ -16,37 +17,58 @@ pub(super) struct Excuse {
 }
 
 impl Excuse {
-    /// The excuse of an allowed loss. `demand` is that of the check; one that forbids all losses counts too.
-    pub(super) fn of_loss(loss: &Loss, context: CheckContext<'_>, demand: Option<String>) -> Excuse {
-        let allowance = loss.allowance();
+    /// The excuse of a rollback. `demand` is that of the check; one that forbids the rollback counts too.
+    pub(super) fn of(rollback: &Rollback<'_>, context: CheckContext<'_>, demand: Option<String>) -> Excuse {
         Excuse {
-            cause: loss.cause(),
-            manual: allowance.manual,
-            demand: demand.or_else(|| context.demands.against(allowance.allows)),
+            cause: rollback.cause.clone(),
+            manual: rollback.allowance.manual,
+            demand: demand.or_else(|| context.demands.against(rollback.allowance.allows)),
         }
+    }
+
+    /// The standing of an anomaly that is gone once the history is cut at all these rollbacks. Those that the user forbids, and then those
+    /// that lose writes, count as its cause only if the history still `fails` without them.
+    pub(super) fn among(
+        rollbacks: &[&Rollback<'_>],
+        context: CheckContext<'_>,
+        demand: Option<String>,
+        proof: &[Span<'_>],
+        fails: impl Fn(&[&Rollback<'_>]) -> bool,
+    ) -> Standing {
+        let rank = |one: &Rollback<'_>| {
+            (
+                context.demands.against(one.allowance.allows).is_some(),
+                one.is_loss(),
+            )
+        };
+        let mut ranked = rollbacks.to_vec();
+        ranked.sort_by_key(|one| rank(one));
+        let mut tried = 0;
+        let needed = ranked
+            .chunk_by(|one, next| rank(one) == rank(next))
+            .find(|alike| {
+                tried += alike.len();
+                tried == ranked.len() || !fails(&ranked[..tried])
+            });
+        let cause = needed.into_iter().flatten().min_by_key(|one| !one.divides(proof));
+        cause.map_or(Standing::Unexcused, |cause| {
+            Standing::Excused(Excuse::of(cause, context, demand))
+        })
     }
 }
 
 pub(super) enum Standing {
     Excused(Excuse),
-    /// The run or the adapter may have caused it, for this reason.
+    /// The adapter or the clients may have caused it, for this reason.
     Doubtful(String),
     Unexcused,
 }
 
 impl Standing {
-    /// The standing of an anomaly that no manual allows, and that shows at this time.
-    pub(super) fn without_excuse(context: CheckContext<'_>, shown_at: Nanos, is_demanded: bool) -> Standing {
-        let mut faults = context.events.faults.iter().zip(context.events.effects);
-        let damage = faults.rfind(|(window, effect)| {
-            window.injected.is_some() && effect.alters_files() && effect.begins(window) <= shown_at
-        });
-        match damage.filter(|_| !is_demanded && !must_survive_damage(context)) {
-            Some((window, _)) => {
-                Standing::Doubtful(format!("the store does not promise to survive {}", named(window)))
-            }
-            None => Standing::Unexcused,
-        }
+    /// The standing of an anomaly with these excuses. One that the user does not forbid comes first.
+    pub(super) fn with(excuses: impl IntoIterator<Item = Excuse>) -> Standing {
+        let excuse = excuses.into_iter().min_by_key(|excuse| excuse.demand.is_some());
+        excuse.map_or(Standing::Unexcused, Standing::Excused)
     }
 
     /// An allowed anomaly leaves the exit code at 0, so it is no result if the run may have missed a graver one, for this reason.

@@ -134,15 +134,17 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
     let mut converge = |is_external| {
+        let (guarantees, demands) = (&Guarantees::linearizable(), &Demands::default());
+        let events = Events {
+            faults: &[],
+            effects: &[],
+            samples: &record.samples,
+            replicas: &nodes,
+        };
         let context = CheckContext {
-            guarantees: &Guarantees::linearizable(),
-            demands: &Demands::default(),
-            events: Events {
-                faults: &[],
-                effects: &[],
-                samples: &record.samples,
-                replicas: &nodes,
-            },
+            guarantees,
+            demands,
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         record.is_external = is_external;
         let checks = node_checks(&scenario, context, &record);
@@ -325,7 +327,7 @@ fn with_damage(name: CheckName, is_strict: bool, fill: impl Fn(&mut RunRecord)) 
 }
 
 #[test]
-fn damage_excuses_only_its_own_node_while_it_lasts() {
+fn damage_excuses_only_the_samples_of_its_own_node_while_it_lasts() {
     for (node, time, is_excused) in [
         ("n1", 150, true),
         ("n1", 50, false),
@@ -339,7 +341,23 @@ fn damage_excuses_only_its_own_node_while_it_lasts() {
             });
             record.samples = samples.into();
         };
+        let status = with_damage(CheckName::SameState, false, differs);
+        assert_eq!(status != CheckStatus::Violation, is_excused, "{node} at {time}");
+    }
+}
+
+#[test]
+fn only_a_suspect_node_may_return_a_corrupt_value() {
+    const SECOND: Nanos = 1_000_000_000;
+    for (node, time, is_excused) in [
+        ("n1", 5 * SECOND, true),
+        ("n1", SECOND, false),
+        ("n2", 5 * SECOND, false),
+    ] {
         let is_corrupt = |record: &mut RunRecord| {
+            record.plan = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }").expand();
+            record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
+            record.samples = vec![NodeSample::bare("n3", 0, Role::Leader)];
             let event = |kind: &str, value: Option<&str>| serde_json::json!({ "process": 0, "type": kind, "f": "read", "key": "k", "value": value, "time": time, "node": node });
             let events = [event("invoke", None), event("ok", Some("garbage"))];
             record.events = events
@@ -348,13 +366,12 @@ fn damage_excuses_only_its_own_node_while_it_lasts() {
             record.final_integrity_errors = 1;
         };
         let statuses = [
-            with_damage(CheckName::SameState, false, differs),
             with_damage(CheckName::Integrity, false, is_corrupt),
             with_damage(CheckName::Integrity, true, is_corrupt),
         ];
         assert_eq!(
             statuses.map(|status| status != CheckStatus::Violation),
-            [is_excused, is_excused, false],
+            [is_excused, false],
             "{node} at {time}"
         );
     }

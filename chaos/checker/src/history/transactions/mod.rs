@@ -36,6 +36,8 @@ pub struct History {
     pub(crate) lists: Lists,
     pub(crate) symbols: Symbols,
     pub(crate) has_registers: bool,
+    /// The value of version 0 of each register; `None` for nil.
+    pub(crate) initial: Option<String>,
     /// Whether events have times. Otherwise their numbers are the clock.
     pub(crate) has_clock: bool,
     /// Whether the history is that of a run, in which all values are texts and a process is no session with the store.
@@ -160,6 +162,39 @@ impl History {
             builder.take(line, &event)?;
         }
         builder.finish(&[])
+    }
+
+    /// Makes every register start with this value. An error says why the history does not allow that.
+    #[doc(hidden)]
+    pub fn set_initial(&mut self, value: &str) -> Result<(), String> {
+        if !self.has_registers {
+            return Err(
+                "this requires registers, but no transaction writes one or reads a value from one".to_owned(),
+            );
+        }
+        if matches!(value, "nil" | "null") {
+            return Ok(());
+        }
+        let (symbols, nil) = (self.symbols.of_spelling(value), self.symbols.of_literal("nil"));
+        let rewritten = self
+            .steps
+            .iter()
+            .find(|step| step.written().is_some_and(|one| symbols.contains(&one)));
+        if let Some(step) = rewritten {
+            let key = self.key_name(step.key);
+            return Err(format!(
+                "that is also written to key {key}; the values of a key must be unique"
+            ));
+        }
+        for step in &mut self.steps {
+            step.action = match step.action {
+                Action::ReadValue(read) if symbols.contains(&read) => Action::ReadPrefix(0),
+                Action::ReadPrefix(_) => Action::ReadValue(nil),
+                other => other,
+            };
+        }
+        self.initial = Some(value.to_owned());
+        Ok(())
     }
 
     #[inline]

@@ -59,6 +59,14 @@ impl Symbols {
         }
     }
 
+    /// The symbols that a user may mean by a value: that of a number or another literal, and that of a text. In quotes, it is only a text.
+    pub(in crate::history) fn of_spelling(&mut self, value: &str) -> [Symbol; 2] {
+        match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+            Some(text) => [self.of_text(text); 2],
+            None => [self.of_marked(&scalar::literal(value)), self.of_text(value)],
+        }
+    }
+
     /// The value without its type.
     pub(crate) fn characters(&self, symbol: Symbol) -> String {
         self.scalar(symbol)

@@ -1,6 +1,6 @@
 //! The proofs of anomalies without a cycle.
 
-use record::transaction::{EdgeKind, Phenomenon};
+use record::transaction::{EdgeKind, Isolation, Phenomenon, Proof};
 
 use super::{Draft, Place, find_step, place_of_write};
 use crate::history::transactions::{Action, History};
@@ -27,6 +27,60 @@ pub(in crate::transactions) fn of_case<'a>(
     draft
         .conclude(conclusion.expect("the steps that show an anomaly are in the history"))
         .with_sources()
+}
+
+/// The proof for the first acknowledged append that no read returned, although one returned an append that began after it. It has only
+/// that append and the last such read.
+pub(in crate::transactions) fn of_lost_append(versions: &Versions<'_>) -> Option<Proof> {
+    let history = versions.history;
+    if history.has_registers {
+        return None;
+    }
+    let start = |transaction: u32| history.transaction(transaction).start;
+    // By key: the read of its longest list that began last.
+    let mut last_reads: Vec<Option<Place>> = vec![None; history.keys.len()];
+    for transaction in history.numbers() {
+        for (step, read) in history.steps_of(transaction).iter().enumerate() {
+            let last = &mut last_reads[read.key as usize];
+            if read.action == Action::ReadPrefix(versions.ordered(read.key))
+                && last.is_none_or(|last| start(last.transaction) < start(transaction))
+            {
+                *last = Some(Place { transaction, step });
+            }
+        }
+    }
+    let mut lost = Vec::new();
+    for (key, read) in history.key_numbers().zip(last_reads) {
+        let writes = (1..=versions.ordered(key)).filter_map(|version| versions.write(key, version));
+        let Some((read, later)) = read.zip(writes.max_by_key(|write| start(write.transaction))) else {
+            continue;
+        };
+        let appends = history.writes.of(key).iter().filter(|write| {
+            let writer = history.transaction(write.transaction);
+            writer.is_acknowledged()
+                && writer.end < start(later.transaction).min(start(read.transaction))
+                && versions.made_by(key, write.value).is_none()
+        });
+        lost.extend(appends.map(|write| (write, key, read, later.value)));
+    }
+    let (write, key, read, later) = *lost
+        .iter()
+        .min_by_key(|(write, ..)| history.transaction(write.transaction).end)?;
+    let append = place_of_write(history, key, write.value)?;
+    let mut draft = Draft::new(history, Phenomenon::LostAppend);
+    draft.follow_in_time(append.transaction, read.transaction);
+    let clause = draft.missed(read, append);
+    draft.depend(EdgeKind::Rw, read, append, clause);
+    let conclusion = format!(
+        "that list has {}, which was appended later, and no read has {}, so it is lost",
+        draft.symbol(later),
+        draft.value(append)
+    );
+    Some(
+        draft
+            .conclude(conclusion)
+            .finish(Some(Isolation::StrongReadCommitted), lost.len() as u64),
+    )
 }
 
 /// The steps of a transaction on the key of one of them, with their places.

@@ -65,6 +65,33 @@ pub(in crate::transactions) fn normalize<T: Ord>(
     simplify(hops, model);
 }
 
+/// Makes one edge of each chain of edges of one process, or of ww edges on one list. `member` gives the transaction of a node.
+pub(in crate::transactions) fn join_chains(
+    versions: &Versions<'_>,
+    hops: &mut Vec<Hop>,
+    member: impl Fn(u32) -> u32,
+) {
+    let changes_kind = (1..hops.len()).find(|at| hops[*at].kind != hops[at - 1].kind);
+    hops.rotate_left(changes_kind.unwrap_or(0));
+    let mut joined: Vec<Hop> = Vec::new();
+    for (hop, next) in hops.iter().zip(hops.iter().cycle().skip(1)) {
+        let is_implied = joined.last().is_some_and(|last| {
+            let (from, to) = (member(last.from), member(next.from));
+            from != to
+                && last.kind == hop.kind
+                && match hop.kind {
+                    Kind::Process => true,
+                    Kind::Ww => dependency(versions, Kind::Ww, from, to, None).is_some(),
+                    _ => false,
+                }
+        });
+        if !is_implied {
+            joined.push(*hop);
+        }
+    }
+    *hops = joined;
+}
+
 fn is_rw(hop: &Hop) -> bool {
     matches!(hop.kind, Kind::Rw | Kind::InferredRw)
 }
@@ -130,7 +157,11 @@ pub(super) fn dependency(
         }
     };
     let makes_edge = |one: &Step, other: &Step| match kind {
-        Kind::Ww => made(one).is_some_and(|version| follows(version, other)),
+        Kind::Ww if history.has_registers => made(one).is_some_and(|version| follows(version, other)),
+        // An append that nobody read follows all that were read.
+        Kind::Ww => made(one).is_some_and(|version| {
+            other.written().is_some() && made(other).is_none_or(|later| later > version)
+        }),
         Kind::Wr => made(one).is_some() && made(one) == versions.read_by(other),
         Kind::InferredWw => is_last(one) && is_last(other),
         Kind::InferredRw => versions.read_by(one).is_some() && is_last(other),

@@ -10,8 +10,8 @@ use record::transaction::{
     self, Edge, EdgeKind, Isolation, Phenomenon, Proof, ProofStep, ProofTransaction, Schema,
 };
 
-pub(super) use cases::of_case;
-pub(super) use cycles::{normalize, of_cycle};
+pub(super) use cases::{of_case, of_lost_append};
+pub(super) use cycles::{join_chains, normalize, of_cycle};
 
 use crate::history::transactions::{Action, History, NEVER, NONE, Step, Symbol};
 use crate::witness::{display_value, seconds};
@@ -197,12 +197,17 @@ fn copy(history: &History, number: u32) -> ProofTransaction {
             (_, true) => transaction::Action::ReadRegister,
         };
         let read = history.result(step).unwrap_or_default().iter().copied();
+        let initial = history
+            .initial
+            .clone()
+            .filter(|_| step.action == Action::ReadPrefix(0));
         ProofStep {
             action,
             key: history.key_name(step.key),
             values: read
                 .chain(step.written())
                 .map(|value| history.name(value))
+                .chain(initial)
                 .collect(),
             is_involved: false,
         }

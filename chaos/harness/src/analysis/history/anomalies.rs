@@ -161,18 +161,10 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn stale_reads(&self) -> Option<Anomaly> {
-        self.stale_reads_unless(|_, _| false)
-    }
-
-    /// The stale reads that are not excused. `is_excused` gets a write, and a read that has missed it.
-    pub(super) fn stale_reads_unless(
-        &self,
-        is_excused: impl Fn(&Operation, &Operation) -> bool,
-    ) -> Option<Anomaly> {
         let writes = self.those(Operation::is_acknowledged_write);
         let rank = |write: &Operation| (write.index(), write.start());
         let mut pairs = after_best(&writes, &self.reads(), Operation::key, rank);
-        pairs.retain(|(write, read)| self.is_before(read, write, write.index()) && !is_excused(write, read));
+        pairs.retain(|(write, read)| self.is_before(read, write, write.index()));
         self.anomaly(AnomalyKind::StaleReads, pairs, is_read, |(write, read)| {
             let newer = write.written().flatten().unwrap_or("a delete");
             let (node, value) = (who(read), shown(read.read().flatten()));
@@ -185,6 +177,7 @@ impl<'a> Search<'a> {
         })
     }
 
+    /// Reads that have returned an older value than an earlier read of the same client at the same node.
     pub(super) fn non_monotonic_reads(&self) -> Option<Anomaly> {
         let reads = self.those(|one| one.read().is_some() && one.node().is_some());
         let of_values: Vec<&Operation> = reads
@@ -193,7 +186,8 @@ impl<'a> Search<'a> {
             .filter(|read| self.source(read).is_some())
             .collect();
         let rank = |read: &'a Operation| (read.index(), self.source(read).map(Operation::start));
-        let mut pairs = after_best(&of_values, &reads, |read| (read.key(), read.node()), rank);
+        let session = |read: &'a Operation| (read.key(), read.node(), read.invoke.process);
+        let mut pairs = after_best(&of_values, &reads, session, rank);
         pairs.retain(|(first, second)| {
             self.source(first)
                 .is_some_and(|write| self.is_before(second, write, first.index()))
@@ -205,7 +199,7 @@ impl<'a> Search<'a> {
             |(first, second)| {
                 let [newer, older] = [first, second].map(|read| shown(read.read().flatten()));
                 let sentence = format!(
-                    "{} returned {newer}, and later {older}, which is older",
+                    "{} returned {newer} to a client, and later {older}, which is older",
                     who(second)
                 );
                 (

@@ -1,74 +1,75 @@
 //! Holds a history to the guarantees of its store, and to the demands of the user.
 //!
-//! The recorded history is checked first. If it fails, the `excuses` of the run `weaken` it, and it is checked again. A check that
-//! fails both times is a violation; one that only fails the first time has found an allowed anomaly.
+//! The recorded history is checked first. If it fails, it is cut at the rollbacks of the run, and each `piece` is checked by itself. A
+//! check that fails both times is a violation; one that only fails the first time has found an allowed anomaly.
 
 mod anomalies;
-mod causes;
-mod damage;
 mod demands;
-mod excuses;
 mod first;
-mod fork;
 mod guard;
-mod losses;
 mod operation;
 mod origin;
+mod piece;
 mod visibility;
 mod weaken;
 
 use std::cell::LazyCell;
+use std::collections::HashSet;
 
 use checker::Options;
 use checker::history::History;
-use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Nanos, Witness};
-use stores::store::{Allows, Guarantees, Statement};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, Function, Witness};
+use stores::store::{Allowance, Allows, Guarantees, Statement};
 
 use self::anomalies::Search;
-pub(crate) use self::causes::Events;
-pub(crate) use self::damage::{corrupt_reads, must_survive_damage, undecided_loss};
 pub(crate) use self::demands::Demanded;
-pub(crate) use self::excuses::CATCH_UP;
-use self::excuses::Excuse;
 pub(crate) use self::first::shown_at;
 pub(crate) use self::guard::{Guarded, judge_guarded};
-pub(crate) use self::losses::Loss;
 pub(crate) use self::operation::FIRST_STRONG_READER;
 use self::operation::{Operation, history_of, witness};
 pub(crate) use self::origin::misplaced;
 use self::weaken::weaken;
+pub(crate) use self::weaken::without_doubted;
+use super::timeline::{Judged, Piece, Pieces, Rollback, Timeline, decide};
 
-/// The guarantees, demands and faults against which a history is checked.
+/// The guarantees, the demands and the timeline by which a run is judged.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckContext<'a> {
     /// What the store documents.
     pub(crate) guarantees: &'a Guarantees,
     /// What the user demands beyond that.
     pub(crate) demands: &'a dyn Demanded,
-    /// The possible causes of anomalies.
-    pub(crate) events: Events<'a>,
-}
-
-/// The checks of a history, and the anomalies that make them fail; a violation comes first.
-pub(crate) struct Judged {
-    /// The checks.
-    pub(crate) checks: Vec<Check>,
-    /// The anomalies.
-    pub(crate) anomalies: Vec<Anomaly>,
+    pub(crate) timeline: &'a Timeline<'a>,
 }
 
 /// Runs the checks of `options`, and the checks for what a weaker store still guarantees.
 pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<'_>) -> Judged {
+    decide(context.timeline, false, |terms| {
+        let sound = (!terms.trusts_all()).then(|| without_doubted(history, terms));
+        judge_with(
+            sound.as_ref().unwrap_or(history),
+            options,
+            context,
+            terms.rollbacks,
+        )
+    })
+}
+
+fn judge_with(
+    history: &History,
+    options: &Options,
+    context: CheckContext<'_>,
+    rollbacks: &[&Rollback<'_>],
+) -> Judged {
     let mut checks = checker::check(history, options);
-    let guarantees = context.guarantees;
     let recorded = LazyCell::new(|| Operation::all(history));
     if let Some(check) = passed_lost_writes(&mut checks)
-        && !(context.events.faults.is_empty() || indexes_show_losses(history))
+        && !(context.timeline.events.faults.is_empty() || indexes_show_losses(history))
         && let Some(why) = visibility::blind_spot(&recorded, context, options.final_reads_from)
     {
         (check.status, check.detail) = (CheckStatus::Inconclusive, why);
     }
-    let is_weak = guarantees.is_weak();
+    let is_weak = context.guarantees.is_weak();
     if !is_weak && !checks.iter().any(is_violation) {
         return Judged {
             checks,
@@ -79,14 +80,12 @@ pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<
         recorded: &recorded,
         options,
         context,
+        rollbacks,
         checks_writes: is_weak && options.linearizable,
     };
     case.prove_first(&recorded, &mut checks);
     checks.extend(case.check_writes(&recorded));
-    let mut judged = classify(&case, checks);
-    doubt_assumed_lag(&case, &mut judged);
-    damage::withdraw(&mut judged, &recorded, options, context);
-    judged
+    classify(&case, checks)
 }
 
 /// Whether the store's indexes would reveal a loss. After one, a counter returns the same indexes again, even if all keys are overwritten.
@@ -94,49 +93,6 @@ pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<
 fn indexes_show_losses(history: &History) -> bool {
     let highest = history.operations().iter().filter_map(|one| one.index()).max();
     highest.is_some_and(|index| u32::try_from(index).is_ok())
-}
-
-/// Makes an allowed loss inconclusive if it needs several nodes to be down together, and nothing shows that they were.
-fn doubt_assumed_lag(case: &Case<'_>, judged: &mut Judged) {
-    let (
-        [loss],
-        CheckContext {
-            guarantees, events, ..
-        },
-    ) = (&judged.anomalies[..], case.context)
-    else {
-        return;
-    };
-    let periods = |excuses: &[Excuse]| {
-        excuses
-            .iter()
-            .map(|one| (one.from, one.until))
-            .collect::<Vec<_>>()
-    };
-    let observed = excuses::find_observed(guarantees, events);
-    if !loss.allowed || periods(&observed) == periods(&excuses::find(guarantees, events)) {
-        return;
-    }
-    let weakened = weaken(case.recorded, &observed, case.options.final_reads_from);
-    if !case.check(&weakened, case.options).iter().any(is_violation) {
-        return;
-    }
-    let detail = format!(
-        "{}; that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more than \
-         {} between the faults",
-        loss.headline(),
-        crate::analysis::seconds(CATCH_UP)
-    );
-    judged.anomalies.clear();
-    mark_inconclusive(&mut judged.checks, CheckStatus::NotPromised, &detail);
-}
-
-/// Makes the checks with this `status` inconclusive. Only the proof of a loss stays, for [`undecided_loss`].
-fn mark_inconclusive(checks: &mut [Check], status: CheckStatus, detail: &str) {
-    for check in checks.iter_mut().filter(|check| check.status == status) {
-        (check.status, check.detail) = (CheckStatus::Inconclusive, detail.to_owned());
-        check.witness.take_if(|_| check.name != CheckName::LostWrites);
-    }
 }
 
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
@@ -183,10 +139,13 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     let excused: Vec<String> = named(CheckStatus::NotPromised).collect();
     let allowed = found.filter(|_| !excused.is_empty());
     let allowed = allowed.map(|found| {
-        let mut allowed = match case.hidden_loss(&found, &deciding.excuses, &recorded_checks) {
-            Some(loss) => case.excused(loss, deciding.excuses.iter().filter(|excuse| excuse.is_loss())),
-            None => case.excused(found, &deciding.excuses),
-        };
+        let hidden = case.hidden_loss(&found, &deciding.excuses, &recorded_checks);
+        let is_loss = hidden.is_some() || found.kind == AnomalyKind::LostWrites;
+        let excuses = deciding
+            .excuses
+            .iter()
+            .filter(|excuse| excuse.is_loss() == is_loss);
+        let mut allowed = case.excused(hidden.unwrap_or(found), excuses);
         (allowed.allowed, allowed.demand, allowed.checks) = (true, None, excused);
         allowed
     });
@@ -219,29 +178,27 @@ fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
         .find(|check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass)
 }
 
-/// The moments at which nodes may have lost what they had not synced, as far as the guarantees allow that. The nodes are the targets of a
-/// crash, or all if the cluster may have lost writes with them.
-pub(crate) fn unsynced_losses(context: CheckContext<'_>) -> Vec<(Nanos, &[String])> {
-    let guarantees = context.demands.tighten(context.guarantees);
-    let excuses = LazyCell::new(|| excuses::find(&guarantees, context.events));
-    let crashes = context.events.causes().filter(|cause| {
-        let mut allowed = guarantees.allowances.iter().map(|allowance| allowance.allows);
-        allowed
-            .any(|allows| matches!(allows, Allows::LossInCrash { after, .. } if after.includes(cause.effect)))
+/// The check `lost_writes`, if it has proof of a loss that the run itself or an adapter may have caused.
+pub(crate) fn undecided_loss(checks: &[Check]) -> Option<&Check> {
+    checks.iter().find(|check| {
+        check.name == CheckName::LostWrites
+            && check.status == CheckStatus::Inconclusive
+            && check.witness.is_some()
+    })
+}
+
+/// The responses with a value that nobody has tried to write to their key.
+pub(crate) fn corrupt_reads(history: &History) -> Vec<Event> {
+    let recorded = Operation::all(history);
+    let attempted = recorded
+        .iter()
+        .filter_map(|one| Some((one.key(), one.attempted()?)));
+    let attempted: HashSet<_> = attempted.collect();
+    let corrupt = recorded.iter().filter(|one| {
+        let value = one.read().flatten();
+        value.is_some_and(|value| !attempted.contains(&(one.key(), value)))
     });
-    let losses = crashes.filter_map(|crash| {
-        let at = crash.window.injected?.max(crash.begins());
-        let spreads = excuses
-            .iter()
-            .any(|excuse| excuse.is_loss() && (excuse.from..=excuse.until).contains(&crash.begins()));
-        let nodes = if spreads {
-            context.events.replicas
-        } else {
-            &crash.window.targets
-        };
-        (at < Nanos::MAX).then_some((at, nodes))
-    });
-    losses.collect()
+    corrupt.filter_map(|one| one.end.clone()).collect()
 }
 
 /// Whether a check has found a violation.
@@ -258,20 +215,37 @@ struct Case<'a> {
     recorded: &'a [Operation],
     options: &'a Options,
     context: CheckContext<'a>,
+    rollbacks: &'a [&'a Rollback<'a>],
     checks_writes: bool,
 }
 
+/// An allowance, with its rollback if it needs one.
+struct Excuse<'a> {
+    allowance: Allowance,
+    rollback: Option<&'a Rollback<'a>>,
+}
+
+impl Excuse<'_> {
+    fn is_loss(&self) -> bool {
+        self.allowance.allows.is_loss()
+    }
+
+    fn cause(&self) -> Option<String> {
+        self.rollback?.cause.clone()
+    }
+}
+
 /// The result with the excuses of one set of guarantees.
-struct Trial {
-    excuses: Vec<Excuse>,
-    /// The checks of the weakened history.
+struct Trial<'a> {
+    excuses: Vec<Excuse<'a>>,
+    /// The worst result of each check in any piece.
     checks: Vec<Check>,
     monotonic_reads: Option<Check>,
     violation: Option<Anomaly>,
 }
 
-impl Trial {
-    /// The final result of a `check` of the recorded history, given its result on the weakened history.
+impl Trial<'_> {
+    /// The final result of a `check` of the recorded history, given its results in the pieces.
     fn decide(&self, check: Check) -> Check {
         let weakened = self.checks.iter().find(|weakened| weakened.name == check.name);
         match weakened.map(|weakened| (weakened.status, weakened)) {
@@ -282,7 +256,7 @@ impl Trial {
                 ..check
             },
             Some((CheckStatus::Violation, weakened)) => weakened.clone(),
-            // A search has given up. `lost_writes` is exempt: weakening may have left it no writes to check.
+            // A search has given up. `lost_writes` is exempt: most pieces have no final reads.
             Some((CheckStatus::Inconclusive, weakened)) if check.name != CheckName::LostWrites => Check {
                 detail: format!(
                     "without the anomalies that the manual allows: {}",
@@ -298,8 +272,8 @@ impl Trial {
     }
 }
 
-impl Case<'_> {
-    /// The checks of weakened operations, with the recorded ones in their proofs.
+impl<'a> Case<'a> {
+    /// The checks of changed operations, with the recorded ones in their proofs.
     fn check(&self, operations: &[Operation], options: &Options) -> Vec<Check> {
         let mut checks = checker::check(&history_of(operations), options);
         if !operations.iter().any(Operation::is_ok) {
@@ -333,80 +307,119 @@ impl Case<'_> {
         })
     }
 
-    /// Checks the history with the excuses that `guarantees` allow. `recorded_checks` are the checks of the recorded history, and `found`
-    /// is its gravest anomaly.
-    fn trial(&self, guarantees: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
-        let excuses = excuses::find(guarantees, self.context.events);
-        if excuses.is_empty() {
-            let violation = found.cloned();
-            return Trial {
-                excuses,
-                checks: recorded_checks.to_vec(),
-                monotonic_reads: None,
-                violation,
-            };
+    /// Checks the pieces that remain with the allowances of `guarantees`. `recorded_checks` are the checks of the recorded history, and
+    /// `found` is its gravest anomaly.
+    fn trial(
+        &self,
+        guarantees: &Guarantees,
+        recorded_checks: &[Check],
+        found: Option<&Anomaly>,
+    ) -> Trial<'a> {
+        let mut trial = Trial {
+            excuses: self.excuses(guarantees),
+            checks: Vec::new(),
+            monotonic_reads: None,
+            violation: None,
+        };
+        if trial.excuses.is_empty() {
+            (trial.checks, trial.violation) = (recorded_checks.to_vec(), found.cloned());
+            return trial;
         }
-        let weakened = weaken(self.recorded, &excuses, self.options.final_reads_from);
-        let mut checks = self.check(&weakened, self.options);
-        self.prove_first(&weakened, &mut checks);
-        checks.extend(self.check_writes(&weakened));
-        let mut violation = self.anomaly(&weakened, &checks);
+        let rollbacks = Vec::from_iter(trial.excuses.iter().filter_map(|excuse| excuse.rollback));
+        let weakened = weaken(self.recorded, guarantees, self.options.final_reads_from);
+        for mut piece in self.pieces(&weakened, &rollbacks).iter() {
+            let operations = piece::history(&mut piece, &weakened);
+            self.check_piece(&piece, &operations, &mut trial);
+        }
         if !self.options.linearizable {
-            return Trial {
-                excuses,
-                checks,
-                monotonic_reads: None,
-                violation,
-            };
+            return trial;
         }
 
-        // What still holds for the operations that were weakened or set aside.
-        let is_lost = |one: &Operation| {
-            excuses
-                .iter()
-                .any(|excuse| excuse.is_loss() && excuse.reaches(one))
-        };
-        let impossible = || Search::new(self.recorded, self.recorded).impossible_reads();
-        let before_its_cause = || {
-            let is_excused = |write: &Operation, read: &Operation| {
-                excuses
-                    .iter()
-                    .any(|excuse| excuse.allows_stale(read) || excuse.lies_between(write, read))
-            };
-            let is_open = violation.is_none() && found.is_some() && excuses.iter().any(Excuse::is_loss);
-            is_open.then(|| Search::new(self.recorded, self.recorded).stale_reads_unless(is_excused))?
-        };
-        if let Some(anomaly) = impossible().or_else(before_its_cause) {
-            for check in checks
-                .iter_mut()
-                .filter(|check| check.name == CheckName::Linearizable)
-            {
-                *check = violated(CheckName::Linearizable, &anomaly);
-            }
-            violation = violation
-                .filter(|other| other.kind == AnomalyKind::LostWrites)
-                .or(Some(anomaly));
+        // What still holds for the reads that may be stale, or are in no piece.
+        if let Some(anomaly) = Search::new(self.recorded, self.recorded).impossible_reads() {
+            trial.checks.retain(|check| check.name != CheckName::Linearizable);
+            trial.checks.push(violated(CheckName::Linearizable, &anomaly));
+            trial
+                .violation
+                .take_if(|other| other.kind != AnomalyKind::LostWrites);
+            trial.violation.get_or_insert(anomaly);
         }
-        let monotonic_reads = guarantees.monotonic_reads.map(|statement| {
+        if let Some(statement) = guarantees.monotonic_reads {
+            let name = CheckName::MonotonicReads;
+            let passed = "no client read an older value at a node than it had read there before";
+            trial.monotonic_reads = Some(name.check(CheckStatus::Pass, passed.to_owned()));
+            if let Some(mut anomaly) = self.non_monotonic_reads(&rollbacks) {
+                anomaly.guarantee = cited(statement);
+                trial.monotonic_reads = Some(violated(name, &anomaly));
+                trial.violation.get_or_insert(anomaly);
+            }
+        }
+        trial
+    }
+
+    fn excuses(&self, guarantees: &Guarantees) -> Vec<Excuse<'a>> {
+        let mut excuses = Vec::new();
+        for &allowance in &guarantees.allowances {
+            let excuse = |rollback| Excuse { allowance, rollback };
+            let rollbacks = self
+                .rollbacks
+                .iter()
+                .filter(|rollback| rollback.allowance == allowance);
+            excuses.extend(rollbacks.map(|rollback| excuse(Some(*rollback))));
+            if matches!(allowance.allows, Allows::StaleReads | Allows::LostUpdates) {
+                excuses.push(excuse(None));
+            }
+        }
+        excuses
+    }
+
+    fn pieces<'p>(&self, operations: &'p [Operation], rollbacks: &'p [&'p Rollback<'p>]) -> Pieces<'p> {
+        let spans = operations
+            .iter()
+            .map(|one| one.span(self.options.final_reads_from));
+        Pieces::new(rollbacks, spans.collect())
+    }
+
+    /// Adds the results of a piece to those of the earlier ones. Of its violations, lost writes come first, and then the earliest.
+    fn check_piece(&self, piece: &Piece<'_>, operations: &[Operation], trial: &mut Trial<'_>) {
+        let mut checks = self.check(operations, self.options);
+        if !trial.checks.iter().any(is_violation) {
+            self.prove_first(operations, &mut checks);
+        }
+        checks.extend(self.check_writes(operations));
+        if let Some(mut anomaly) = self.anomaly(operations, &checks) {
+            if let Some(proof) = &mut anomaly.witness {
+                let ends = proof.operations.iter().filter_map(|(_, end)| end.as_ref());
+                let mut writes = ends.filter(|end| end.f != Function::Read);
+                proof
+                    .sentence
+                    .extend(writes.find_map(|end| piece.why_kept(end.time)));
+            }
+            trial
+                .violation
+                .take_if(|_| anomaly.kind == AnomalyKind::LostWrites);
+            trial.violation.get_or_insert(anomaly);
+        }
+        let gravity = |check: &Check| checker::outcome(std::slice::from_ref(check));
+        for check in checks {
+            match trial.checks.iter_mut().find(|known| known.name == check.name) {
+                Some(known) if gravity(&check) > gravity(known) => *known = check,
+                Some(_) => {}
+                None => trial.checks.push(check),
+            }
+        }
+    }
+
+    /// The reads that go back within the first piece that has any.
+    fn non_monotonic_reads(&self, rollbacks: &[&Rollback<'_>]) -> Option<Anomaly> {
+        let pieces = self.pieces(self.recorded, rollbacks);
+        pieces.iter().find_map(|piece| {
             let kept = self
                 .recorded
                 .iter()
-                .filter(|one| one.written().is_some() || !is_lost(one));
-            let Some(mut anomaly) = Search::new(self.recorded, kept).non_monotonic_reads() else {
-                let detail = "no node returned an older value than it had returned before".to_owned();
-                return CheckName::MonotonicReads.check(CheckStatus::Pass, detail);
-            };
-            anomaly.guarantee = cited(statement);
-            let check = violated(CheckName::MonotonicReads, &anomaly);
-            violation.get_or_insert(anomaly);
-            check
-        });
-        Trial {
-            excuses,
-            checks,
-            monotonic_reads,
-            violation,
-        }
+                .filter(|one| one.written().is_some() || piece.has(one.number));
+            Search::new(self.recorded, kept).non_monotonic_reads()
+        })
     }
 
     /// The gravest anomaly of operations that fail some of these checks.
@@ -432,7 +445,12 @@ impl Case<'_> {
     }
 
     /// A `violation` with the guarantee that it breaks. If more writes were `found` lost, the others are excused.
-    fn broken_guarantee(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
+    fn broken_guarantee(
+        &self,
+        violation: &Anomaly,
+        found: Option<&Anomaly>,
+        excuses: &[Excuse<'_>],
+    ) -> Anomaly {
         let mut broken = violation.clone();
         broken.guarantee = broken.guarantee.or(cited(self.context.guarantees.guarantee));
         let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
@@ -442,13 +460,18 @@ impl Case<'_> {
         {
             (broken.count, broken.excused) = (found.count, found.count - violation.count);
             let mut causes = excuses.iter().filter(|excuse| excuse.is_loss());
-            broken.cause = causes.find_map(|excuse| excuse.cause.clone());
+            broken.cause = causes.find_map(|excuse| excuse.cause());
         }
         broken
     }
 
     /// An anomaly that only a loss explains, although the final reads have `found` none: the keys were written again.
-    fn hidden_loss(&self, found: &Anomaly, excuses: &[Excuse], recorded_checks: &[Check]) -> Option<Anomaly> {
+    fn hidden_loss(
+        &self,
+        found: &Anomaly,
+        excuses: &[Excuse<'_>],
+        recorded_checks: &[Check],
+    ) -> Option<Anomaly> {
         if found.kind == AnomalyKind::LostWrites || !excuses.iter().any(Excuse::is_loss) {
             return None;
         }
@@ -461,7 +484,11 @@ impl Case<'_> {
     }
 
     /// An anomaly with the excuse that fits it best, and the demand that forbids it.
-    fn excused<'e>(&self, mut anomaly: Anomaly, excuses: impl IntoIterator<Item = &'e Excuse>) -> Anomaly {
+    fn excused<'e>(
+        &self,
+        mut anomaly: Anomaly,
+        excuses: impl IntoIterator<Item = &'e Excuse<'e>>,
+    ) -> Anomaly {
         let proof = anomaly
             .witness
             .iter()
@@ -473,7 +500,8 @@ impl Case<'_> {
                 end,
             })
             .collect();
-        let fit = |excuse: &&Excuse| {
+        let proof = Vec::from_iter(proof.iter().map(|one| one.span(self.options.final_reads_from)));
+        let fit = |excuse: &&Excuse<'_>| {
             let allows = excuse.allowance.allows;
             let is_its_kind = match anomaly.kind {
                 AnomalyKind::LostUpdates => allows == Allows::LostUpdates,
@@ -482,16 +510,10 @@ impl Case<'_> {
                 }
                 _ => false,
             };
-            let reached = proof.iter().filter(|one| excuse.reaches(one)).count();
+            let divides = excuse.rollback.is_some_and(|rollback| rollback.divides(&proof));
             let is_forbidden = self.context.demands.against(allows).is_some();
             // Among excuses that fit equally well, the first wins.
-            std::cmp::Reverse((
-                is_forbidden,
-                is_its_kind,
-                proof.iter().any(|one| one.finish() >= excuse.visible_from),
-                excuse.is_loss() && reached > 0,
-                reached,
-            ))
+            std::cmp::Reverse((is_forbidden, is_its_kind, divides, excuse.is_loss()))
         };
         if let Some(excuse) = excuses.into_iter().min_by_key(fit) {
             let shows_as_reads =
@@ -499,7 +521,7 @@ impl Case<'_> {
             if excuse.is_loss() && shows_as_reads {
                 anomaly.kind = AnomalyKind::ReadsOfLostWrites;
             }
-            anomaly.cause.clone_from(&excuse.cause);
+            anomaly.cause = excuse.cause();
             anomaly.guarantee = cited(excuse.allowance.manual);
             anomaly.demand = self.context.demands.against(excuse.allowance.allows);
         }

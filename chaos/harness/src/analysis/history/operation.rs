@@ -4,6 +4,11 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Witness};
 
 use checker::history::History;
 
+use crate::analysis::timeline::Span;
+
+/// The first process ID for operations whose outcome is changed to unknown: each needs a process of its own.
+pub(super) const FIRST_SPARE_PROCESS: u64 = 1 << 41;
+
 /// Processes with this ID or a higher one read at the store's strongest consistency level.
 pub(crate) const FIRST_STRONG_READER: u64 = 1 << 42;
 
@@ -63,6 +68,22 @@ impl Operation {
 
     pub(super) fn node(&self) -> Option<&str> {
         self.end.as_ref()?.node.as_deref()
+    }
+
+    pub(super) fn span(&self, final_reads_from: Option<Nanos>) -> Span<'_> {
+        Span {
+            node: self.node(),
+            from: self.start(),
+            until: self.finish(),
+            is_final: final_reads_from.is_some_and(|from| self.start() >= from),
+        }
+    }
+
+    /// Whether the operation may have changed its key. In a store that `has_indexes`, a delete without one has only found it absent.
+    pub(super) fn is_change(&self, has_indexes: bool) -> bool {
+        let is_idle =
+            self.invoke.f == Function::Delete && self.is_ok() && has_indexes && self.index().is_none();
+        self.written().is_some() && !is_idle
     }
 
     /// The value that the operation was to write, whatever its outcome.

@@ -6,9 +6,9 @@ use record::Nanos;
 use stores::store::Allows;
 
 use super::CheckContext;
-use super::causes::Cause;
 use super::operation::{FIRST_STRONG_READER, Operation};
 use crate::analysis::Period;
+use crate::analysis::timeline::Cause;
 
 /// Why a loss would have gone unnoticed in a history without indexes, and what to change. Among faults with the same effect and number of
 /// targets, at least one has to lie between a write and a read of its key.
@@ -39,7 +39,7 @@ pub(super) fn blind_spot(
             .iter()
             .any(|look| look.from <= healing && (look.until > after || after == Nanos::MAX))
     };
-    let mut faults: Vec<Cause<'_>> = context.events.causes().collect();
+    let mut faults: Vec<Cause<'_>> = context.timeline.events.causes().collect();
     if faults.iter().any(|fault| fault.separates()) {
         faults.retain(|fault| fault.separates());
     }

@@ -17,9 +17,12 @@ use edges::output::Destination;
 use edges::say;
 use indicatif::ProgressStyle;
 use record::answers::Answer;
-use record::{Check, CheckName, CheckStatus, Event, Nanos, Observation, RecordError, RunFolder, Verdict};
+use record::{
+    Check, CheckName, CheckStatus, Event, EventKind, Function, MISMATCH, Nanos, Observation, Outcome,
+    RecordError, RunFolder, Verdict,
+};
 use reports::cli::run_path;
-use reports::internal::{is_archive, open_run};
+use reports::internal::{is_archive, open_run, render_check};
 use reports::with_causes;
 
 use super::evidence::EvidenceArgs;
@@ -54,13 +57,13 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "MODEL", conflicts_with = "strict")]
     isolation: Option<Isolation>,
 
-    /// For a run or a file of transactions: also write a page with this verdict.
+    /// Also write a page with this verdict and its proof.
     ///
     /// The page of a run links to its logs and files, so put it into the run folder.
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
 
-    /// Initial value of every register or counter, such as 0 [default: registers start without a value].
+    /// Initial value of every register or counter, also in transactions, such as 0 [default: registers start without a value].
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     initial: Option<String>,
 
@@ -202,12 +205,17 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     }
 
     match read_history(&path, arguments.format) {
-        Ok((Loaded::Operations(history), is_truncated)) => {
-            check_operations(arguments, folder.as_ref(), *history, is_truncated, started)
-                .unwrap_or_else(|problem| usage_error(format!("error: {}: {problem}", path.display())))
-        }
+        Ok((Loaded::Operations(history), is_truncated)) => check_operations(
+            arguments,
+            folder.as_ref(),
+            *history,
+            is_truncated,
+            started,
+            report,
+        )
+        .unwrap_or_else(|problem| usage_error(format!("error: {}: {problem}", path.display()))),
         Ok((Loaded::Transactions(history), is_truncated)) => {
-            transactions::check_file(arguments, &path, &history, is_truncated, started, report)
+            transactions::check_file(arguments, &path, *history, is_truncated, started, report)
         }
         Err(error) => load_failed(&error),
     }
@@ -237,11 +245,9 @@ fn check_operations(
     mut history: History,
     is_truncated: bool,
     started: Instant,
+    report: Option<Destination>,
 ) -> Result<ExitCode, String> {
     let read = started.elapsed();
-    if arguments.report.is_some() {
-        return Err("--report is only for a run of `chaos`, or a file of transactions".to_owned());
-    }
     if arguments.isolation.is_some() {
         return Err(transactions::NO_TRANSACTIONS.to_owned());
     }
@@ -261,6 +267,7 @@ fn check_operations(
     };
     let left_out = limit_history(&mut history, &options, level);
     let mut checks = checker::check(&history, &options);
+    checks.extend(unobserved(&history, &checks));
     checks.extend(answers.check_alone(&history, level));
     checks.extend(left_out.into_iter().chain(is_truncated.then(truncated)));
     let recorded = folder
@@ -281,7 +288,13 @@ fn check_operations(
         .export
         .as_ref()
         .is_none_or(|file| write_export(&history, file));
-    Ok(exit_code(&judgement.verdict, is_exported))
+    let name = folder
+        .map_or(arguments.history.as_path(), RunFolder::origin)
+        .display()
+        .to_string();
+    let page = || render_check(&name, &judgement.verdict, judgement.anomalies.clone());
+    let is_reported = write_report(arguments, report, page);
+    Ok(exit_code(&judgement.verdict, is_exported && is_reported))
 }
 
 fn json(judgement: &Judgement) -> String {
@@ -312,6 +325,23 @@ fn write_report(arguments: &CheckArgs, report: Option<Destination>, page: impl F
     written
         .inspect_err(|error| say!("error: cannot write {}: {error}", file.display()))
         .is_ok()
+}
+
+/// A history in which no answer depends on the state of a key passes whatever the store has done.
+fn unobserved(history: &History, checks: &[Check]) -> Option<Check> {
+    let is_blind = |(invocation, completion): (Event, Option<Event>)| {
+        let is_unconditional = matches!(
+            invocation.f,
+            Function::Write | Function::Delete | Function::Append | Function::Add
+        );
+        let is_answered = |end: Event| end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
+        is_unconditional || !completion.is_some_and(is_answered)
+    };
+    let mut operations = (0..history.operations().len()).map(|number| history.both_ends(number));
+    (checker::outcome(checks) == Outcome::Pass && operations.all(is_blind)).then(|| {
+        let why = "no read was answered, so the history cannot show whether the writes took effect";
+        CheckName::Traffic.check(CheckStatus::Inconclusive, why.to_owned())
+    })
 }
 
 fn truncated() -> Check {

@@ -21,14 +21,13 @@ pub(super) const NO_TRANSACTIONS: &str =
 pub(super) fn check_file(
     arguments: &CheckArgs,
     path: &Path,
-    history: &History,
+    mut history: History,
     is_truncated: bool,
     started: Instant,
     report: Option<Destination>,
 ) -> ExitCode {
     let for_keys = [
         ("--model", arguments.model.is_some()),
-        ("--initial", arguments.initial.is_some()),
         ("--final-reads-from", arguments.final_reads_from.is_some()),
         ("--export", arguments.export.is_some()),
     ];
@@ -38,12 +37,19 @@ pub(super) fn check_file(
             path.display()
         ));
     }
+    if let Some(initial) = &arguments.initial
+        && let Err(problem) = history.set_initial(initial)
+    {
+        return usage_error(format!(
+            "error: {}: --initial {initial}: {problem}",
+            path.display()
+        ));
+    }
     let read = started.elapsed();
-    let judged = judge(history, arguments.isolation.unwrap_or_default());
+    let judged = judge(&history, arguments.isolation.unwrap_or_default());
     let checked = started.elapsed() - read;
     let is_violation = judged.check.status == CheckStatus::Violation;
-    let anomaly = Anomaly::of_isolation(judged.proofs, judged.counts.committed);
-    let anomalies = Vec::from_iter(anomaly.filter(|_| is_violation));
+    let anomalies = Vec::from_iter(judged.to_anomaly().filter(|_| is_violation));
     let verdict = checker::verdict(
         [judged.check]
             .into_iter()

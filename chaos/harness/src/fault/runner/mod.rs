@@ -121,8 +121,8 @@ impl FaultRunner {
         self.faults = plan.to_vec();
         let pacer = self.pacer.clone();
         let begin = || begin + pacer.as_ref().map_or(0, Pacer::delay);
+        self.announce_deadline(testbed);
         while !self.must_abort(testbed) {
-            self.update_deadline(testbed);
             let now = elapsed(testbed, begin());
             let monitor = testbed.monitor();
             match schedule.next(now, |condition| monitor.holds(condition)) {
@@ -160,7 +160,7 @@ impl FaultRunner {
                     let from = testbed.now();
                     let result = self.perform(testbed, action, number, fault).await;
                     if let Some(pacer) = &pacer {
-                        pacer.after(from, testbed.now(), matches!(action, FaultAction::Heal { .. }));
+                        pacer.after(from, testbed.now());
                     }
                     if action == FaultAction::Inject {
                         // An injection may have had to wait for a leader, or for its proof.
@@ -235,21 +235,18 @@ impl FaultRunner {
         let was_restarting = self.injector.await_proofs(testbed).await;
         let Some(pacer) = &self.pacer else { return };
         if was_restarting {
-            pacer.after(from, testbed.now(), false);
+            pacer.after(from, testbed.now());
         }
         if let Some(obligations) = &self.obligations {
             pacer.after_all(testbed, obligations).await;
         }
     }
 
-    /// A measured deadline grows with the heals of the episodes. It also decides when clients count as having stopped to ask.
-    fn update_deadline(&mut self, testbed: &impl Testbed) {
-        let Some(obligations) = &mut self.obligations else {
+    /// The deadline also decides when clients count as having stopped to ask.
+    fn announce_deadline(&self, testbed: &impl Testbed) {
+        let Some(obligations) = &self.obligations else {
             return;
         };
-        if let (Some(pacer), Some(_)) = (&self.pacer, &self.episodes) {
-            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
-        }
         let deadline = obligations.deadline.as_nanos() as Nanos;
         testbed
             .monitor()
@@ -342,7 +339,7 @@ impl FaultRunner {
             }
         };
         if let Some(pacer) = &self.pacer {
-            pacer.after(from, testbed.now(), matches!(action, FaultAction::Heal { .. }));
+            pacer.after(from, testbed.now());
         }
         self.report(testbed, action, number, result, report);
     }

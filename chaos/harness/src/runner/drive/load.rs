@@ -142,7 +142,7 @@ impl Driver<'_> {
         };
         let mut obligations = scenario.obligations();
         if let (Some(obligations), Some(pacer)) = (&mut obligations, &self.pacer) {
-            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
+            obligations.deadline = obligations.deadline.max(pacer.deadline().limit);
         }
         let mut faults = faults
             .with_obligations(obligations)

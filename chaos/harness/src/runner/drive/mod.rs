@@ -73,6 +73,8 @@ struct Driver<'a> {
     abort: Abort,
     /// Set if the nodes have a quota that others need too.
     quota: Option<QuotaMeter>,
+    /// How long the cluster has taken until its first write.
+    start: Duration,
     /// Set if the load waits for the store.
     pacer: Option<Pacer>,
     /// The number of operations of the load that have succeeded.
@@ -163,6 +165,7 @@ pub(super) async fn drive(
         guarantees,
         abort: testbed.errors().abort.clone(),
         quota,
+        start,
         pacer: pacing::pacer(run, start),
         acknowledged: Arc::default(),
         serving,
@@ -201,7 +204,9 @@ impl Driver<'_> {
                 self.settle(testbed, &final_read_input, &mut clients, &mut record)
                     .await?;
                 if record.final_write_acknowledged == Some(true) {
-                    transactions.read_back(self.timeout_after_load()).await;
+                    transactions
+                        .read_back(self.timeout_after_load(), &self.guarantees)
+                        .await;
                 }
                 self.probe_services(&mut prober, testbed, &record).await;
                 Ok::<_, Failure>(true)

@@ -8,7 +8,7 @@ use stores::store::Allows;
 
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
-use crate::fault::{Basis, Deadline, DeadlineEstimator, Pacer, PlannedFault, TRAFFIC_PATIENCE};
+use crate::fault::{Basis, Deadline, Pacer, PlannedFault, TRAFFIC_PATIENCE};
 use crate::locks::LockClients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Checks, Scenario};
@@ -41,13 +41,16 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
             Duration::from_nanos(TRAFFIC_PATIENCE),
             Basis::Scenario,
         ));
-        return waits.then(|| Pacer::new(DeadlineEstimator::new(Some(deadline), start)));
+        return waits.then(|| Pacer::new(deadline));
     };
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file =
         in_file.map(|(limit, field)| Deadline::new(limit, Basis::StoreFile(file.cite(field.location()))));
-    let estimator = DeadlineEstimator::new(written(within).or(in_file), start);
-    let pacer = Pacer::new(estimator.with_failover_time(scenario.failover_time.map(|time| time.0)));
+    let pacer = Pacer::new(
+        written(within)
+            .or(in_file)
+            .unwrap_or_else(|| scenario.measured_deadline(start)),
+    );
     // With `suitable-scenarios`, the faults in an external cluster last no longer than `chaos validate` has announced.
     if within == Within::ADAPTIVE && !(run.is_external() && file.assumes(Assumption::SuitableScenarios)) {
         pacer.adapt();
@@ -117,24 +120,24 @@ impl Driver<'_> {
             .as_ref()
             .filter(|pacer| !pacer.has_missed_deadline(self.clock.now()));
         pacer
-            .map_or(Duration::ZERO, |pacer| pacer.estimator().recovery().limit)
+            .map_or(Duration::ZERO, |pacer| pacer.deadline().limit)
             .max(FINAL_READS_TIMEOUT)
     }
 
     /// The deadlines after a load of this length.
     pub(super) fn deadlines(&self, length: Nanos) -> Option<Deadlines> {
-        let (scenario, estimator) = (self.run.scenario, self.pacer.as_ref()?.estimator());
+        let (scenario, pacer) = (self.run.scenario, self.pacer.as_ref()?);
         let need_not_agree =
             self.guarantees.allows(Allows::Divergence) || scenario.checks.converges == Within::Off;
         let convergence = match written(scenario.checks.converges) {
             Some(deadline) => deadline,
             None if need_not_agree => Deadline::new(CONVERGE_TIMEOUT, Basis::NeedNotAgree),
-            None => estimator.measured(),
+            None => scenario.measured_deadline(self.start),
         };
         scenario.measures_deadlines().then(|| Deadlines {
-            recovery: estimator.recovery(),
+            recovery: pacer.deadline(),
             convergence,
-            start: estimator.start.as_nanos() as Nanos,
+            start: self.start.as_nanos() as Nanos,
             waited: length.saturating_sub(scenario.duration.0.as_nanos() as Nanos),
         })
     }

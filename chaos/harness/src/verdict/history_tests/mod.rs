@@ -10,7 +10,8 @@ use record::{
     Value,
 };
 
-use crate::analysis::history::{CheckContext, Events, FIRST_STRONG_READER, Judged, is_violation, judge};
+use crate::analysis::history::{CheckContext, FIRST_STRONG_READER, is_violation, judge};
+use crate::analysis::timeline::{Events, Judged, Timeline};
 use crate::fault::Fault;
 use crate::fault::tests::window;
 use crate::scenario::{Demands, Scenario, Store};
@@ -68,6 +69,30 @@ impl Story {
 
     fn in_the_end(self, value: Option<&str>) -> Story {
         self.read(FINAL_READS, "n2", value)
+    }
+
+    /// Another key is written at this time, and the final read finds it or not.
+    fn other_key(mut self, at: u64, survives: bool) -> Story {
+        let other = Story::default()
+            .write(at, "x")
+            .in_the_end(Some("x").filter(|_| survives));
+        self.events.extend(other.events.into_iter().map(|event| Event {
+            key: format!("other-{at}"),
+            process: event.process + at * 1000,
+            ..event
+        }));
+        self
+    }
+
+    /// The last two operations are of one client.
+    fn by_one_client(mut self) -> Story {
+        let process = self.events.last().unwrap().process;
+        self.events
+            .iter_mut()
+            .rev()
+            .take(4)
+            .for_each(|event| event.process = process);
+        self
     }
 
     /// The last operation has this index.
@@ -140,15 +165,17 @@ impl Story {
                 }
             })
         });
+        let guarantees = &scenario.guarantees(&scenario.given_settings(&[]));
+        let events = Events {
+            faults: &self.faults,
+            effects: &self.effects(),
+            samples: &samples.collect::<Vec<_>>(),
+            replicas: &ALL.map(str::to_owned),
+        };
         let context = CheckContext {
-            guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
+            guarantees,
             demands,
-            events: Events {
-                faults: &self.faults,
-                effects: &self.effects(),
-                samples: &samples.collect::<Vec<_>>(),
-                replicas: &ALL.map(str::to_owned),
-            },
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         let options = Options {
             final_reads_from: Some(FINAL_READS * MILLISECOND),
@@ -223,9 +250,10 @@ fn no_store_may_lose_a_write_without_a_cause() {
 }
 
 #[test]
-fn a_failover_only_excuses_writes_from_its_fault_until_one_leader_is_left() {
+fn a_failover_excuses_the_writes_after_the_last_survivor_until_one_leader_is_left() {
     let judged = |at, cluster| {
         loss(at)
+            .other_key(35_000, true)
             .fault(40_000, "partition", &["n1"])
             .failover(44_000, 50_000)
             .finding(cluster)
@@ -237,7 +265,7 @@ fn a_failover_only_excuses_writes_from_its_fault_until_one_leader_is_left() {
     ] {
         for (at, expected) in [
             (30_000, LOST),
-            (39_500, ALLOWED_LOSS),
+            (36_000, ALLOWED_LOSS),
             (49_000, ALLOWED_LOSS),
             (52_000, LOST),
         ] {
@@ -435,11 +463,16 @@ fn stale_reads_excuse_no_loss_and_no_other_anomaly() {
         assert_eq!(finding(twice), Some((AnomalyKind::LostUpdates, false)));
     }
     for cluster in ["target: nats", "target: zookeeper"] {
-        let after =
-            |node, value| end(start().read(300, node, Some("b")).read(400, "n2", value)).finding(cluster);
-        assert_eq!(after("n1", Some("a")), Some((AnomalyKind::StaleReads, true)));
+        let reads = |node, value| start().read(300, node, Some("b")).read(400, "n2", value);
+        for unrelated in [reads("n1", Some("a")).by_one_client(), reads("n2", Some("a"))] {
+            assert_eq!(
+                end(unrelated).finding(cluster),
+                Some((AnomalyKind::StaleReads, true))
+            );
+        }
         for value in [Some("a"), None] {
-            assert_eq!(after("n2", value), Some((AnomalyKind::NonMonotonicReads, false)));
+            let finding = end(reads("n2", value).by_one_client()).finding(cluster);
+            assert_eq!(finding, Some((AnomalyKind::NonMonotonicReads, false)));
         }
     }
     for cluster in [

@@ -42,18 +42,117 @@ impl Story {
 }
 
 #[test]
-fn only_what_can_keep_a_write_from_a_replica_starts_an_excuse() {
+fn only_what_can_keep_a_write_from_a_replica_counts_towards_a_majority() {
     for (faults, expected) in [(&HARMLESS[..], LOST), (&SEPARATING[..], ALLOWED_LOSS)] {
         for fault in faults {
-            let story = loss(30_000)
-                .fault(29_500, fault, &["n2"])
-                .fault(40_000, "kill", &["n1"])
-                .failover(44_000, 40_000);
-            for cluster in [DURABLE_REDIS, "target: postgres"] {
-                assert_eq!(story.finding(cluster), expected, "{cluster}: {fault}");
-            }
+            let story = loss(59_800)
+                .fault(59_500, fault, &["n3"])
+                .fault(60_000, "power-loss", &["n2"]);
+            assert_eq!(story.finding("target: nats"), expected, "{fault}");
         }
     }
+}
+
+#[test]
+fn a_rollback_is_to_one_earlier_state_unless_a_disk_has_lost_unsynced_data() {
+    for (fault, other_survives, expected) in [
+        ("kill", false, ALLOWED_LOSS),
+        ("kill", true, LOST),
+        ("power-loss", true, ALLOWED_LOSS),
+    ] {
+        let story = loss(20_000)
+            .other_key(30_000, other_survives)
+            .fault(40_000, fault, &["n1"]);
+        assert_eq!(
+            story.finding("target: redis"),
+            expected,
+            "{fault}, {other_survives}"
+        );
+    }
+}
+
+#[test]
+fn each_piece_is_checked_strictly() {
+    let twice = |at, node| {
+        let story = Story::default().write(100, "a").swap(at, node, "a", "b");
+        story
+            .swap(at + 100, node, "a", "c")
+            .write(70_000, "d")
+            .in_the_end(Some("d"))
+    };
+    let lost_update = Some((AnomalyKind::LostUpdates, false));
+    for at in [20_000, 39_800, 50_000] {
+        assert_eq!(
+            twice(at, "n1")
+                .fault(40_000, "kill", &["n1"])
+                .finding("target: redis"),
+            lost_update,
+            "{at}"
+        );
+    }
+    // Both lead at that time, and each has a state of its own.
+    for node in ["n1", "n2"] {
+        let story = twice(46_000, node)
+            .fault(40_000, "partition", &["n1"])
+            .failover(44_000, 50_000);
+        assert_eq!(story.finding("target: redis"), lost_update, "{node}");
+    }
+    let comes_back = Story::default()
+        .write(100, "a")
+        .write(200, "b")
+        .fault(300, "kill", &["n1"]);
+    let comes_back = comes_back.read(5_000, "n1", Some("a")).in_the_end(Some("b"));
+    assert_eq!(
+        comes_back.finding("target: redis"),
+        Some((AnomalyKind::StaleReads, false))
+    );
+}
+
+#[test]
+fn nodes_that_claim_to_lead_for_a_while_excuse_no_loss_of_the_leader() {
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        let leads = node == "n1" || (30_000..40_000).contains(&at);
+        (if leads { Role::Leader } else { Role::Follower }, 0)
+    }
+    assert_eq!(loss(20_000).with_states(states).finding("target: redis"), LOST);
+}
+
+#[test]
+fn a_leader_that_outlasts_its_successor_and_leads_again_has_lost_its_last_writes() {
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        let leads = match node {
+            "n1" => !(20_000..25_000).contains(&at),
+            _ => (7_000..16_000).contains(&at),
+        };
+        (if leads { Role::Leader } else { Role::Follower }, 0)
+    }
+    let story = |lost_at| {
+        loss(lost_at)
+            .fault(3_000, "partition", &["n1"])
+            .with_states(states)
+    };
+    assert_eq!(story(4_000).finding(DURABLE_REDIS), ALLOWED_LOSS);
+    assert_eq!(story(30_000).finding(DURABLE_REDIS), LOST);
+}
+
+#[test]
+fn a_leader_that_cannot_be_reached_excuses_nothing_at_its_successor() {
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        match (node, at) {
+            ("n1", ..3_000) | ("n2", 7_000..14_000 | 18_000..) => (Role::Leader, 0),
+            ("n1", ..30_000) => (Role::Unreachable, 0),
+            _ => (Role::Follower, 0),
+        }
+    }
+    let story = Story::default().write(100, "a").swap(9_000, "n2", "a", "b");
+    let story = story.read(10_000, "n2", Some("a")).in_the_end(Some("b"));
+    assert_eq!(
+        story
+            .fault(3_000, "pause", &["n1"])
+            .with_states(states)
+            .finding(DURABLE_REDIS),
+        Some((AnomalyKind::StaleReads, false))
+    );
 }
 
 #[test]
@@ -169,7 +268,7 @@ fn damage_is_only_held_against_a_store_that_promises_to_survive_it() {
         "target: postgres",
         DURABLE_REDIS,
     ] {
-        for explained in [at_leader(20_000), wrong_read("n3")] {
+        for explained in [at_leader(20_000), at_leader(60_000), wrong_read("n3")] {
             assert_eq!(
                 explained.outcome(cluster, &lenient),
                 Outcome::Inconclusive,
@@ -182,8 +281,9 @@ fn damage_is_only_held_against_a_store_that_promises_to_survive_it() {
             );
         }
         for unexplained in [
-            at_leader(60_000),
+            at_leader(20_000).read(30_000, "n1", Some("a")).strong(),
             wrong_read("n1"),
+            loss(60_000).fault(40_000, BIT_FLIP, &["n3"]),
             loss(20_000).fault(40_000, BIT_FLIP, &["n3"]),
         ] {
             assert_eq!(
@@ -266,23 +366,6 @@ fn a_failover_excuses_nothing_that_the_new_leader_has_acknowledged() {
 
 #[test]
 fn unrelated_faults_do_not_widen_an_excuse() {
-    let failover = loss(30_000)
-        .fault(40_000, "kill", &["n1"])
-        .failover(44_000, 40_000);
-    assert_eq!(
-        failover
-            .clone()
-            .fault(29_000, "pause", &["n3"])
-            .finding("target: postgres"),
-        LOST
-    );
-    assert_eq!(
-        failover
-            .fault(29_000, "pause", &["n2"])
-            .finding("target: postgres"),
-        ALLOWED_LOSS
-    );
-
     let cut = |at| loss(at).fault(60_000, "power-loss", &["n2"]);
     assert_eq!(
         cut(59_000)
@@ -354,15 +437,20 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
         (20_500, &["n2"], CheckStatus::Violation),
     ] {
         let story = Story::default().fault(at, "power-loss", targets);
+        let (guarantees, demands) = (
+            &scenario.guarantees(&scenario.given_settings(&[])),
+            &Demands::default(),
+        );
+        let events = Events {
+            faults: &story.faults,
+            effects: &story.effects(),
+            samples: &record.samples,
+            replicas: &ALL.map(str::to_owned),
+        };
         let context = CheckContext {
-            guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
-            demands: &Demands::default(),
-            events: Events {
-                faults: &story.faults,
-                effects: &story.effects(),
-                samples: &record.samples,
-                replicas: &ALL.map(str::to_owned),
-            },
+            guarantees,
+            demands,
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         let checks = crate::verdict::nodes::invariant_checks(&scenario, &record, context);
         let check = checks
@@ -384,7 +472,7 @@ fn a_failover_excuses_what_the_new_leader_had_forwarded_as_a_follower() {
 }
 
 #[test]
-fn an_excuse_lasts_for_as_long_as_the_replica_was_seen_to_lag() {
+fn a_failover_may_lose_what_the_replica_was_not_seen_to_have_however_old() {
     /// From 5 s on, n2 copies at half the speed. It has the first 22.5 s when it is promoted.
     fn states(node: &str, at: u64) -> (Role, u64) {
         match (node, at) {
@@ -398,7 +486,8 @@ fn an_excuse_lasts_for_as_long_as_the_replica_was_seen_to_lag() {
     for (fault, lost_at, expected) in [
         ("partition", 25_000, ALLOWED_LOSS),
         ("partition", 15_000, LOST),
-        (HARMLESS[0], 25_000, LOST),
+        (HARMLESS[0], 25_000, ALLOWED_LOSS),
+        (HARMLESS[0], 15_000, LOST),
     ] {
         let story = loss(lost_at)
             .fault(10_000, fault, &["n2"])
@@ -441,26 +530,7 @@ fn a_former_leader_may_be_seen_to_lag_too() {
 }
 
 #[test]
-fn progress_beside_two_leaders_is_no_evidence_of_lag() {
-    let samples = (0..100).flat_map(|time| {
-        let n2 = if time < 10 { Role::Follower } else { Role::Leader };
-        [
-            ("n1", Role::Leader, time.min(10)),
-            ("n2", n2, time),
-            ("n3", Role::Follower, time),
-        ]
-        .map(|(node, role, applied)| NodeSample {
-            applied,
-            ..NodeSample::bare(node, time, role)
-        })
-    });
-    let samples: Vec<NodeSample> = samples.collect();
-    let replication = crate::analysis::replication::Replication::new(&samples, Vec::new());
-    assert_eq!(replication.lags_until("n3", 21, 2), Some(21));
-}
-
-#[test]
-fn an_index_that_does_not_follow_the_leader_prolongs_no_excuse() {
+fn an_index_that_does_not_follow_the_leader_limits_no_loss() {
     fn states(node: &str, at: u64) -> (Role, u64) {
         match (node, at) {
             ("n1", ..90_000) => (Role::Leader, at),
@@ -472,7 +542,9 @@ fn an_index_that_does_not_follow_the_leader_prolongs_no_excuse() {
     let story = loss(50_000)
         .fault(10_000, "kill", &["n2"])
         .fault(90_000, "kill", &["n1"]);
-    assert_eq!(story.with_states(states).finding("target: redis"), LOST);
+    let story = story.with_states(states);
+    assert_eq!(story.finding("target: redis"), ALLOWED_LOSS);
+    assert_eq!(story.other_key(60_000, true).finding("target: redis"), LOST);
 }
 
 #[test]

@@ -6,7 +6,6 @@ use record::{CheckName, Nanos};
 
 use super::Facts;
 use crate::analysis::Period;
-use crate::fault::Impact;
 use crate::scenario::Group;
 
 /// Writes start at random times. With fewer writes per deadline on average, a deadline sometimes passes without any.
@@ -59,21 +58,13 @@ impl Facts<'_> {
     }
 
     /// The delays in the middle of `period` that are too short to excuse the store.
-    fn tolerated_delay(&self, period: Period) -> Duration {
+    pub(super) fn tolerated_delay(&self, period: Period) -> Duration {
         let middle = period.from.midpoint(period.until);
         let faults = self.record.windows.iter().zip(&self.record.plan);
         faults
             .filter(|(window, _)| window.injecting <= middle && window.healed.is_none_or(|at| at > middle))
             .filter(|(window, _)| window.injected.is_some())
-            .filter_map(|(_, fault)| {
-                fault
-                    .kind
-                    .delay()
-                    .filter(|delay| match self.scenario.failover_time {
-                        Some(time) => *delay * DELAYS_PER_REQUEST <= time.0,
-                        None => matches!(fault.kind.impact(), Impact::None),
-                    })
-            })
+            .filter_map(|(_, fault)| self.scenario.tolerance().harmless_delay(&fault.kind))
             .sum()
     }
 }

@@ -4,18 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
-use record::{CheckName, Nanos, Observation};
+use record::{CheckName, CheckStatus, Function, Nanos, Observation};
 
+use super::last_error::{self, Errors};
 use super::{Facts, TimedCheck, conclude};
 use crate::analysis::attempts::{Attempts, NodeServices};
 use crate::analysis::writes::Writes;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
-use crate::scenario::Group;
+use crate::locks::LockOutcome;
+use crate::scenario::{At, Group};
 use crate::verdict::RunRecord;
 
 /// An auxiliary client may run into this many timeouts at nodes that were unavailable before: it asks one node at a time.
 const TIMEOUTS_LOST: Nanos = 2;
+/// A short transaction on a new connection takes eight round trips.
+const DELAYS_PER_TRANSACTION: u32 = 16;
 
 /// When a watch of all keys was told that the changes are compacted which it has then skipped. That is its answer to these changes.
 fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
@@ -39,7 +43,48 @@ fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
     })
 }
 
-/// Reads are answered while the same majority is available; scans, watches and sessions while all nodes are.
+/// The attempts of transactions and locks, by kind of request, each with the words for an outage and its errors. Clients that stay with some nodes are left
+/// out: a store may serve them only while those lead.
+fn requests<'a>(facts: &Facts<'a>) -> Vec<(&'static str, Attempts, Errors<'a>)> {
+    let (record, scenario) = (facts.record, facts.scenario);
+    let acquires = record.locks.iter().filter(|one| one.f == Function::Acquire);
+    let errors = acquires.clone().filter_map(|one| match &one.outcome {
+        LockOutcome::Fail { error } | LockOutcome::Unknown { error } => Some((one.completed, error.as_str())),
+        _ => None,
+    });
+    let acquires = acquires.map(|one| {
+        let (from, until) = (one.invoked, one.completed);
+        (Period { from, until }, one.is_grant() || one.is_refusal())
+    });
+    let transactions = |what, writes: bool| {
+        let alike = record.transactions.iter().filter(|one| one.writes() == writes);
+        let ends = alike.clone().filter_map(|one| one.completion.as_ref());
+        let errors = ends.filter_map(|end| Some((end.time, end.error.as_deref()?)));
+        let attempts = alike.map(|one| {
+            let until = one.completion.as_ref().map_or(Nanos::MAX, |end| end.time);
+            let from = one.invocation.time;
+            (Period { from, until }, one.committed().is_some())
+        });
+        (what, Attempts::of(attempts), errors.collect())
+    };
+    let mut all = vec![(
+        "no acquire of a lock was answered",
+        Attempts::of(acquires),
+        errors.collect(),
+    )];
+    let workload = scenario.workload.transactions.as_deref();
+    if workload.is_some_and(|workload| match workload.at.value {
+        At::Any | At::Leader => true,
+        At::EachNode => workload.clients.value >= scenario.cluster.nodes.value,
+        At::Node(_) => false,
+    }) {
+        all.push(transactions("no transaction that writes committed", true));
+        all.push(transactions("no transaction that only reads committed", false));
+    }
+    all
+}
+
+/// Reads, transactions and locks are answered while the same majority is available; scans, watches and sessions while all nodes are.
 pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::ServesClients;
     let (mut watches, mut scans, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
@@ -66,24 +111,36 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     ];
     let lost = TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
     let patience = facts.limit + lost;
-    let due = facts.during_load_from(facts.start.saturating_sub(lost), Needs::AllNodes);
-    // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
-    let auxiliary = auxiliary
-        .into_iter()
-        .filter(|(_, attempts)| attempts.answered_before(Nanos::MAX).is_some());
-    let auxiliary = auxiliary.filter_map(|(what, attempts)| {
-        // These clients repeat their requests by themselves, so no fault can lose one for good.
-        let always = Period {
-            from: 0,
-            until: Nanos::MAX,
-        };
-        let outage = attempts.first_outage(&due, patience, &[always])?;
+    let silence = |what: &str, attempts: &Attempts, needs, calm: &[Period]| {
+        // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
+        attempts.answered_before(Nanos::MAX)?;
+        let due = facts.during_load_from(facts.start.saturating_sub(lost), needs);
+        let outage = attempts.first_outage(&due, patience, calm)?;
         // An outage of the whole store is a finding of its reads and writes.
         let (from, until) = (outage.from, outage.until - facts.limit);
         let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });
-        let what = facts.although(what, outage, Needs::AllNodes);
-        is_due.then(|| facts.missed(name, outage, patience, &what))
-    });
+        is_due.then(|| facts.missed(name, outage, patience, &facts.although(what, outage, needs)))
+    };
+    // These clients repeat their requests by themselves, so no fault can lose one for good.
+    let always = Period {
+        from: 0,
+        until: Nanos::MAX,
+    };
+    let auxiliary = auxiliary
+        .iter()
+        .filter_map(|(what, attempts)| silence(what, attempts, Needs::AllNodes, &[always]));
+    let requests = requests(facts)
+        .into_iter()
+        .filter_map(|(what, attempts, errors)| {
+            let mut missed = silence(what, &attempts, Needs::Majority, &facts.calm)?;
+            if facts.tolerated_delay(missed.period?) * DELAYS_PER_TRANSACTION
+                > facts.scenario.workload.timeout.0
+            {
+                missed.check.status = CheckStatus::Inconclusive;
+                missed.check.detail += "; but they may not fit into their `timeout` with the delays in force";
+            }
+            Some(missed.with_last_error(&errors))
+        });
     let reads = outage(
         facts,
         name,
@@ -91,6 +148,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
         Needs::Majority,
         "no read was answered",
     );
+    let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
     let (groups, nodes) = (
         &facts.scenario.workload.groups,
@@ -98,7 +156,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     );
     let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
-    let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).collect();
+    let missed: Vec<TimedCheck> = reads.into_iter().chain(auxiliary).chain(requests).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
     let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();
     applies.then(|| conclude(name, missed.into_iter(), passed))
@@ -159,7 +217,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
     // Without groups, clients follow the leader, and ask other nodes only to find it.
     let why = "not all nodes answered at the same time before the first fault";
     (!facts.scenario.workload.groups.is_empty())
-        .then(|| name.check(record::CheckStatus::Skipped, why.to_owned()).into())
+        .then(|| name.check(CheckStatus::Skipped, why.to_owned()).into())
 }
 
 /// The result for the first outage of a service, if it had one.

@@ -1,6 +1,6 @@
 //! The last error that the store returned to clients during an outage.
 
-use record::{Event, EventKind, Function, MISMATCH, OutcomeKind};
+use record::{Event, EventKind, Function, MISMATCH, Nanos, OutcomeKind};
 use stores::outcome::words;
 
 use crate::analysis::Period;
@@ -8,22 +8,33 @@ use crate::analysis::Period;
 /// The longest error in a finding.
 const CHARS_MAX: usize = 300;
 
-/// The end of a finding about reads, or about writes: their last error in `period`. Empty if they got no answer at all.
-pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String {
+/// The errors that one kind of request got, each with its time.
+pub(super) type Errors<'a> = Vec<(Nanos, &'a str)>;
+
+/// The errors of the reads, or of the writes, among `events`.
+pub(super) fn of_keys(events: &[Event], of_reads: bool) -> Errors<'_> {
+    let failed = events
+        .iter()
+        .filter(|event| (event.f == Function::Read) == of_reads && event.kind != EventKind::Ok);
+    failed
+        .filter_map(|event| Some((event.time, event.error.as_deref()?)))
+        .collect()
+}
+
+/// The end of a finding: the last of `errors` in `period`. Empty if the requests got no answer at all.
+pub(super) fn during(errors: &Errors<'_>, period: Period) -> String {
     let silences = [
         OutcomeKind::TimeoutClient,
         OutcomeKind::Unfinished,
         OutcomeKind::Shed,
     ]
     .map(words);
-    let error = events
+    let error = errors
         .iter()
-        .rev()
-        .filter(|event| (period.from..=period.until).contains(&event.time))
-        .filter(|event| (event.f == Function::Read) == of_reads && event.kind != EventKind::Ok)
-        .filter_map(|event| event.error.as_deref())
-        .find(|error| *error != MISMATCH && !silences.iter().any(|silence| error.starts_with(silence)));
-    error.map_or_else(String::new, |error| {
+        .filter(|(time, _)| (period.from..=period.until).contains(time))
+        .filter(|(_, error)| *error != MISMATCH && !silences.iter().any(|silence| error.starts_with(silence)))
+        .max_by_key(|(time, _)| time);
+    error.map_or_else(String::new, |(_, error)| {
         format!(
             "; the last error: {}",
             error.chars().take(CHARS_MAX).collect::<String>()
@@ -35,14 +46,8 @@ pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String
 pub(super) fn of_last_writes(events: &[Event]) -> String {
     let is_acknowledged = |event: &&Event| event.kind == EventKind::Ok && event.f != Function::Read;
     let from = events.iter().rfind(is_acknowledged).map_or(0, |event| event.time);
-    during(
-        events,
-        Period {
-            from,
-            until: u64::MAX,
-        },
-        false,
-    )
+    let until = Nanos::MAX;
+    during(&of_keys(events, false), Period { from, until })
 }
 
 #[cfg(test)]
@@ -68,6 +73,6 @@ mod tests {
             of_last_writes(&events),
             "; the last error: database space exceeded"
         );
-        assert_eq!(during(&events, Period { from: 0, until: 9 }, true), "");
+        assert_eq!(during(&of_keys(&events, true), Period { from: 0, until: 9 }), "");
     }
 }

@@ -16,6 +16,8 @@ mod writes;
 #[cfg(test)]
 mod pause_tests;
 #[cfg(test)]
+mod request_tests;
+#[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
@@ -58,6 +60,16 @@ struct Facts<'a> {
 struct TimedCheck {
     check: Check,
     period: Option<Period>,
+}
+
+impl TimedCheck {
+    /// Ends a liveness violation with the last of `errors` in its period.
+    fn with_last_error(mut self, errors: &last_error::Errors<'_>) -> TimedCheck {
+        if let Some(period) = self.period.filter(|_| self.check.status == CheckStatus::Liveness) {
+            self.check.detail += &last_error::during(errors, period);
+        }
+        self
+    }
 }
 
 impl From<Check> for TimedCheck {
@@ -248,8 +260,9 @@ impl<'a> Facts<'a> {
         let mut starts = after_stalls.chain([period.from]);
         if starts.any(|from| from + limit <= period.until && stalled(self.stalls, from, from + limit) == 0) {
             let error = match name {
-                CheckName::RecoversWithin => last_error::during(&self.record.events, period, false),
-                CheckName::ServesClients => last_error::during(&self.record.events, period, true),
+                CheckName::RecoversWithin => {
+                    last_error::during(&last_error::of_keys(&self.record.events, false), period)
+                }
                 _ => String::new(),
             };
             let deadline = self

@@ -4,9 +4,9 @@ use record::format::count;
 use record::{CheckName, CheckStatus, Nanos};
 
 use super::{Facts, TimedCheck, conclude};
-use crate::analysis::history::Events;
 use crate::analysis::lag::{Applied, Lag};
 use crate::analysis::recovery::Leaders;
+use crate::analysis::timeline::Events;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::store::Assumption;

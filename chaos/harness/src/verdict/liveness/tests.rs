@@ -16,7 +16,7 @@ use crate::verdict::tests::empty_record;
 pub(super) const SECOND: Nanos = 1_000_000_000;
 
 /// Parses a fault of a scenario, without its times.
-fn action(fault: &str) -> Fault {
+pub(super) fn action(fault: &str) -> Fault {
     let text = format!("name: test\nduration: 30s\nfaults:\n- {fault}, at: 3s, for: 4s }}\n");
     let text = text.replace("{, ", "{ ");
     let scenario = Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));

@@ -31,7 +31,7 @@ impl<'a> Deadlines<'a> {
         ttl: Nanos,
         grace: Nanos,
     ) -> Deadlines<'a> {
-        let faults = record.windows.iter().zip(excuses.context.events.effects);
+        let faults = record.windows.iter().zip(excuses.context.timeline.events.effects);
         let faults = faults.filter(|(window, effect)| {
             window.injected.is_some() && (effect.blocks_replication || effect.alters_files())
         });

@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use record::Nanos;
-use stores::store::{Allows, Expiry};
+use stores::store::Expiry;
 
 use super::clocks::Skew;
-use crate::analysis::history::{CheckContext, Loss};
+use crate::analysis::history::CheckContext;
 use crate::analysis::replication::Leadership;
+use crate::analysis::timeline::{Rollback, Span};
 use crate::analysis::{Period, seconds};
 use crate::locks::LockOperation;
 use crate::scenario::Scenario;
 use crate::verdict::RunRecord;
-use crate::verdict::standing::{Excuse, Standing, named, trusts_errors};
+use crate::verdict::standing::{Excuse, named, trusts_errors};
 
 /// Roles are sampled, so a node may have led this long before it was seen to.
 const SAMPLING: Nanos = 1_000_000_000;
@@ -26,9 +27,10 @@ pub(super) struct Shift {
 /// The excuses for one check.
 pub(super) struct Excuses<'a> {
     pub(super) context: CheckContext<'a>,
-    pub(super) losses: Vec<Loss>,
+    /// The rollbacks that may lose acknowledged changes.
+    pub(super) losses: Vec<&'a Rollback<'a>>,
     /// Empty if the samples do not show which node decides about a lock.
-    pub(super) leaderships: Vec<Leadership<'a>>,
+    pub(super) leaderships: &'a [Leadership<'a>],
     /// Whether each `fail` of the client is known to be right.
     pub(super) trusts_errors: bool,
     skews: Vec<Skew<'a>>,
@@ -40,16 +42,21 @@ impl<'a> Excuses<'a> {
         scenario: &Scenario,
         record: &'a RunRecord,
         context: CheckContext<'a>,
+        rollbacks: &[&'a Rollback<'a>],
         demand: Option<String>,
     ) -> Excuses<'a> {
         let store = &scenario.cluster.target;
         Excuses {
             context,
-            losses: Loss::all(context),
+            losses: rollbacks
+                .iter()
+                .copied()
+                .filter(|rollback| rollback.is_loss())
+                .collect(),
             leaderships: if store.has_shards() {
-                Vec::new()
+                &[]
             } else {
-                context.events.replication().leaderships
+                &context.timeline.replication.leaderships
             },
             trusts_errors: trusts_errors(scenario),
             skews: Skew::all(record),
@@ -57,38 +64,20 @@ impl<'a> Excuses<'a> {
         }
     }
 
-    /// The standing of a case with these excuses, which the operation `last` shows.
-    pub(super) fn standing(
-        &self,
-        excuses: impl IntoIterator<Item = Excuse>,
-        last: &LockOperation,
-    ) -> Standing {
-        if let Some(excuse) = excuses.into_iter().min_by_key(|excuse| excuse.demand.is_some()) {
-            return Standing::Excused(excuse);
-        }
-        Standing::without_excuse(self.context, last.completed, self.demand.is_some())
-    }
-
     /// The allowed losses by which the node of `later` may not have known of `earlier`.
     pub(super) fn losses_between(&self, earlier: &LockOperation, later: &LockOperation) -> Vec<Excuse> {
-        let has_one_leader = earlier.node == later.node
-            && self.leaderships.iter().any(|one| {
-                one.node == later.node && one.from <= earlier.invoked && later.completed <= one.last_seen
-            });
-        let explains = |loss: &&Loss| {
-            loss.is_visible_at(later.completed)
-                && !(has_one_leader && loss.allowance().allows == Allows::LossInFailover)
-                && (loss.reaches(earlier.events()) || loss.reaches(later.events()))
-        };
-        self.losses
-            .iter()
-            .filter(explains)
-            .map(|loss| self.of_loss(loss))
-            .collect()
+        let [earlier, later] = [earlier, later].map(|operation| Span {
+            node: Some(&operation.node),
+            from: operation.invoked,
+            until: operation.completed,
+            is_final: false,
+        });
+        let between = self.losses.iter().filter(|loss| loss.separates(earlier, later));
+        between.map(|loss| self.of_loss(loss)).collect()
     }
 
-    pub(super) fn of_loss(&self, loss: &Loss) -> Excuse {
-        Excuse::of_loss(loss, self.context, self.demand.clone())
+    pub(super) fn of_loss(&self, loss: &Rollback<'_>) -> Excuse {
+        Excuse::of(loss, self.context, self.demand.clone())
     }
 
     /// How far the manual lets the lock of `acquire` expire early or late, until `later`. Only the clocks of the nodes count that have
@@ -109,7 +98,7 @@ impl<'a> Excuses<'a> {
             .filter(|one| one.from <= life.until + SAMPLING && life.from <= one.until);
         let mut nodes: BTreeSet<&str> = leaders.map(|one| one.node).collect();
         if nodes.is_empty() {
-            nodes.extend(self.context.events.replicas.iter().map(String::as_str));
+            nodes.extend(self.context.timeline.events.replicas.iter().map(String::as_str));
         }
         nodes.extend([acquire.node.as_str(), later.node.as_str()]);
         let mut allowances: Vec<_> = self

@@ -79,7 +79,7 @@ pub(super) fn late<'a>(lock: &Lock<'a>, deadlines: &Deadlines<'_>, excuses: &Exc
                     acquire.owner,
                     acquire.node
                 ),
-                standing: excuses.standing(None, refusal),
+                standing: Standing::Unexcused,
             },
             (None, None) => Case {
                 proof: vec![refusal],
@@ -88,7 +88,7 @@ pub(super) fn late<'a>(lock: &Lock<'a>, deadlines: &Deadlines<'_>, excuses: &Exc
                     refusal.node,
                     seconds(refusal.completed)
                 ),
-                standing: excuses.standing(None, refusal),
+                standing: Standing::Unexcused,
             },
         };
         let unseen = match named {
@@ -150,9 +150,9 @@ impl<'a> Hold<'a> {
         let by_clock = delay.filter(|_| self.release.is_none() && is_alive(self.since));
         // If its release or its expiry is lost, the lock is back for one more life.
         let losses = excuses.losses.iter().filter(|loss| {
-            loss.is_visible_at(refusal.completed)
-                && loss.period().from <= self.due
-                && is_alive(loss.period().until)
+            loss.period.from <= refusal.completed
+                && loss.keeps_until <= self.due
+                && is_alive(loss.period.until)
         });
         let all = by_clock
             .map(|delay| delay.excuse)
@@ -178,7 +178,7 @@ impl<'a> Hold<'a> {
                 seconds(refusal.invoked.saturating_sub(since)),
                 self.acquire.owner
             ),
-            standing: excuses.standing(all, refusal),
+            standing: Standing::with(all),
         }
     }
 }

@@ -25,6 +25,7 @@ use super::RunRecord;
 use super::standing::Standing;
 use crate::analysis::history::CheckContext;
 use crate::analysis::seconds;
+use crate::analysis::timeline::{Judged, Terms, decide};
 use crate::analysis::writes::Writes;
 use crate::locks::{LockOperation, LockOutcome};
 use crate::scenario::Scenario;
@@ -192,25 +193,6 @@ pub(super) fn judge(
             (Some(true), _) => Some(format!("`{name}: true` in the scenario")),
             (_, strict) => strict,
         };
-        let excuses = Excuses::new(scenario, record, context, demand);
-        let cases: Vec<Case<'_>> = match name {
-            CheckName::MutualExclusion => locks
-                .iter()
-                .flat_map(|lock| safety::two_holders(lock, ttl, &excuses))
-                .collect(),
-            CheckName::FencingTokens if store.tokens => locks
-                .iter()
-                .flat_map(|lock| safety::stale_tokens(lock, &excuses))
-                .collect(),
-            CheckName::FencingTokens => Vec::new(),
-            _ => {
-                let deadlines = Deadlines::new(record, writes, &excuses, ttl, nanos(store.grace()));
-                locks
-                    .iter()
-                    .flat_map(|lock| expiry::late(lock, &deadlines, &excuses))
-                    .collect()
-            }
-        };
         let (status, detail) = match (name, &too_thin) {
             (CheckName::FencingTokens, _) if !store.tokens => (
                 CheckStatus::Skipped,
@@ -235,12 +217,50 @@ pub(super) fn judge(
             ),
             _ => without_late_expiry(&locks, ttl),
         };
-        let (check, anomaly) = report::gravest(name, &cases, grants, context)
-            .unwrap_or_else(|| (name.check(status, detail), None));
-        checks.push(check);
-        anomalies.extend(anomaly.filter(|_| is_judged(scenario, name.as_str())));
+        let judged = decide(context.timeline, demand.is_some(), |terms| {
+            let operations = without_doubted(&record.locks, terms);
+            let locks = Lock::all(&operations);
+            let excuses = Excuses::new(scenario, record, context, terms.rollbacks, demand.clone());
+            let locks = locks.iter();
+            let cases: Vec<Case<'_>> = match name {
+                CheckName::MutualExclusion => locks
+                    .flat_map(|lock| safety::two_holders(lock, ttl, &excuses))
+                    .collect(),
+                CheckName::FencingTokens if store.tokens => locks
+                    .flat_map(|lock| safety::stale_tokens(lock, &excuses))
+                    .collect(),
+                CheckName::FencingTokens => Vec::new(),
+                _ => {
+                    let deadlines = Deadlines::new(record, writes, &excuses, ttl, nanos(store.grace()));
+                    locks
+                        .flat_map(|lock| expiry::late(lock, &deadlines, &excuses))
+                        .collect()
+                }
+            };
+            let (check, anomaly) = report::gravest(name, &cases, grants, context)
+                .unwrap_or_else(|| (name.check(status, detail.clone()), None));
+            Judged {
+                checks: vec![check],
+                anomalies: Vec::from_iter(anomaly.filter(|_| is_judged(scenario, name.as_str()))),
+            }
+        });
+        checks.extend(judged.checks);
+        anomalies.extend(judged.anomalies);
     }
     anomalies.sort_by_key(|anomaly| anomaly.allowed);
+}
+
+/// The operations, in which the answers that these terms leave out are unknown outcomes.
+fn without_doubted(operations: &[LockOperation], terms: Terms<'_>) -> Vec<LockOperation> {
+    let mut sound = operations.to_vec();
+    for doubted in sound
+        .iter_mut()
+        .filter(|one| terms.doubts(Some(&one.node), one.completed))
+    {
+        let error = "the answer of a suspect node".to_owned();
+        doubted.outcome = LockOutcome::Unknown { error };
+    }
+    sound
 }
 
 fn is_judged(scenario: &Scenario, check: &str) -> bool {

@@ -42,7 +42,7 @@ pub(super) fn gravest(
         .count() as u64;
     let mut anomaly = Anomaly::new(kind, (count, grants), None);
     let (status, mut remark) = case.standing.apply(&mut anomaly, failure(name));
-    let fault = context.events.faults.iter().rfind(|window| {
+    let fault = context.timeline.events.faults.iter().rfind(|window| {
         window.injected.is_some()
             && window.injecting <= last.completed
             && window.healed.is_none_or(|at| at >= first.invoked)

@@ -7,6 +7,7 @@ use super::excuses::Excuses;
 use super::{Case, Lock};
 use crate::analysis::seconds;
 use crate::locks::LockOperation;
+use crate::verdict::standing::Standing;
 
 /// Stores round their times. Besides, a healthy clock may gain a hundredth of the TTL.
 const ROUNDING: Nanos = 10_000_000;
@@ -32,7 +33,7 @@ pub(super) fn two_holders<'a>(lock: &Lock<'a>, ttl: Nanos, excuses: &Excuses<'_>
             .map(|gain| gain.excuse)
             .into_iter()
             .chain(excuses.losses_between(earlier, later));
-        excuses.standing(all, later)
+        Standing::with(all)
     };
     let (mut cases, mut holders) = (Vec::new(), Vec::<&LockOperation>::new());
     // A grant that arrives after its TTL gives its owner nothing.
@@ -73,12 +74,8 @@ pub(super) fn stale_tokens<'a>(lock: &Lock<'a>, excuses: &Excuses<'_>) -> Vec<Ca
             .clone()
             .take(COMPARED_MAX)
             .chain(earlier.rev().take(COMPARED_MAX));
-        let judged = compared.map(|&earlier| {
-            (
-                earlier,
-                excuses.standing(excuses.losses_between(earlier, later), later),
-            )
-        });
+        let judged =
+            compared.map(|&earlier| (earlier, Standing::with(excuses.losses_between(earlier, later))));
         if let Some((earlier, standing)) =
             judged.max_by_key(|(earlier, standing)| (standing.gravity(), earlier.completed))
         {

@@ -6,7 +6,7 @@ use record::CheckStatus::{Inconclusive, Liveness, NotPromised, Pass, Skipped, Vi
 use record::{Event, EventKind, FaultWindow, NodeSample, Recovery, Role, Value};
 
 use super::*;
-use crate::analysis::history::Events;
+use crate::analysis::timeline::{Events, Timeline};
 use crate::verdict::tests::empty_record;
 
 const TWO_HOLDERS: &str = "9.5 grant a; 10.5 grant b";
@@ -145,15 +145,17 @@ impl Run {
 
     fn judge(&self, history: &str) -> (Vec<Check>, Vec<Anomaly>) {
         let (scenario, record) = (&self.scenario, self.record(history));
+        let (guarantees, demands) = (&scenario.guarantees(&record.settings_in_force), &scenario.demands);
+        let events = Events {
+            faults: &record.windows,
+            effects: &record.effects(scenario),
+            samples: &record.samples,
+            replicas: &["n1", "n2", "n3"].map(str::to_owned),
+        };
         let context = CheckContext {
-            guarantees: &scenario.guarantees(&record.settings_in_force),
-            demands: &scenario.demands,
-            events: Events {
-                faults: &record.windows,
-                effects: &record.effects(scenario),
-                samples: &record.samples,
-                replicas: &["n1", "n2", "n3"].map(str::to_owned),
-            },
+            guarantees,
+            demands,
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         let (mut checks, mut anomalies) = (Vec::new(), Vec::new());
         judge(

@@ -1,50 +1,58 @@
 //! `lost_appends`: the final reads have every acknowledged append.
 
 use checker::transactions::History;
-use checker::transactions::internal::Losses;
 use record::format::plural;
-use record::{Anomaly, Check, CheckName, CheckStatus, Nanos};
-use stores::store::Allows;
+use record::{Anomaly, Check, CheckName, CheckStatus};
 
-use super::excuses::Excuses;
-use super::{Found, RunFacts, citation};
+use super::pieces::Transactions;
+use super::{Found, citation, spans};
+use crate::analysis::timeline::Rollback;
+use crate::transactions::may_read_old_snapshots;
 use crate::verdict::standing::{Excuse, Standing};
 
-pub(super) fn judge(
-    history: &History,
-    losses: &Losses,
-    excuses: &Excuses<'_>,
-    run: RunFacts,
-) -> Result<Check, Box<Found>> {
-    let (context, lost) = (excuses.context, &losses.lost);
-    let unexcused = lost.iter().find(|one| excuses.of_append(one).is_none());
+pub(super) fn judge(history: &History, transactions: &Transactions<'_>) -> Result<Check, Box<Found>> {
+    let (context, losses) = (transactions.context, history.losses());
     let unread = losses.unread_keys.first().map(|first| {
         let keys = plural(losses.unread_keys.len() as u64, "key");
         format!("{keys} could not be read after the load, such as {first}")
     });
-    let Some(case) = unexcused.or(lost.first()) else {
+    let Some(first) = losses.lost.first() else {
         let appends = plural(losses.acknowledged, "acknowledged append");
         return Ok(match unread {
             Some(unread) => CheckName::LostAppends.check(CheckStatus::Inconclusive, unread),
             None => CheckName::LostAppends.check(CheckStatus::Pass, format!("none of {appends} lost")),
         });
     };
-    let standing = match excuses.of_append(case) {
-        Some(loss) => Standing::Excused(Excuse::of_loss(loss, context, None)).unless_in_doubt(unread),
-        None if !run.has_converged && context.guarantees.allows(Allows::StaleReads) => {
-            Standing::Doubtful("the nodes did not converge, and their reads may be stale".to_owned())
-        }
-        None => Standing::without_excuse(
-            context,
-            Nanos::MAX,
-            context.demands.source(CheckName::LostAppends).is_some(),
-        ),
+    // The number of appends that these rollbacks cannot have lost, and the proof of the first.
+    let unexcused = |rollbacks: &[&Rollback<'_>]| {
+        transactions.find(rollbacks, |history, piece| {
+            let lost = history.losses().lost;
+            let first = lost.first()?;
+            let mut proof = history.proof_of_loss(first);
+            proof.conclusion.extend(piece.why_kept(first.acknowledged));
+            Some((lost.len(), proof))
+        })
     };
-    let proof = history.proof_of_loss(case);
+    let mut final_reads = transactions.all.iter().filter(|one| one.invocation.is_final);
+    let (count, proof, standing) = match unexcused(transactions.rollbacks) {
+        Some((count, proof))
+            if may_read_old_snapshots(context.guarantees) && !final_reads.any(|one| one.writes()) =>
+        {
+            let why = "the final reads of this run did not write, so the store may have given them an old snapshot; repeat the run";
+            (count, proof, Standing::Doubtful(why.to_owned()))
+        }
+        Some((count, proof)) => (count, proof, Standing::Unexcused),
+        None => {
+            let proof = history.proof_of_loss(first);
+            let fails = |rollbacks: &[&Rollback<'_>]| unexcused(rollbacks).is_some();
+            let standing = Excuse::among(transactions.rollbacks, context, None, &spans(&proof), fails);
+            (0, proof, standing.unless_in_doubt(unread))
+        }
+    };
     let sentence = proof.sentence();
-    let mut anomaly = Anomaly::of_lost_appends(lost.len() as u64, losses.acknowledged, proof);
+    let mut anomaly = Anomaly::of_lost_appends(losses.lost.len() as u64, losses.acknowledged, proof);
     anomaly.guarantee = citation(context.guarantees.guarantee);
-    anomaly.excused = lost.iter().filter(|one| excuses.of_append(one).is_some()).count() as u64;
+    anomaly.excused = losses.lost.len().saturating_sub(count) as u64;
     Err(Box::new(Found {
         detail: format!("{}: {sentence}", anomaly.headline()),
         anomaly,

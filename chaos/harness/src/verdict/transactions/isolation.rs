@@ -1,14 +1,15 @@
 //! `isolation`: the history is strictly serializable, or satisfies the model that the user demands.
 
 use checker::transactions::History;
-use checker::transactions::internal::{Judgement, Losses, judge as judge_history};
+use checker::transactions::internal::{Judgement, judge as judge_history};
 use record::format::plural;
-use record::transaction::Isolation;
-use record::{Anomaly, Check, CheckName, CheckStatus, Nanos};
+use record::transaction::{Isolation, Phenomenon, Proof};
+use record::{Check, CheckName, CheckStatus};
 
-use super::excuses::{Excuses, may_follow_loss};
-use super::{Found, RunFacts, citation};
+use super::pieces::Transactions;
+use super::{Found, RunFacts, citation, spans};
 use crate::analysis::history::CheckContext;
+use crate::analysis::timeline::Rollback;
 use crate::scenario::Scenario;
 use crate::verdict::standing::{Excuse, Standing};
 
@@ -31,9 +32,9 @@ pub(super) fn demand(
 
 pub(super) fn judge(
     history: &History,
-    losses: &Losses,
-    excuses: &Excuses<'_>,
+    transactions: &Transactions<'_>,
     demand: Option<(Isolation, String)>,
+    trusts_errors: bool,
 ) -> Result<Check, Box<Found>> {
     let (model, demand) = demand.unzip();
     let asked = model.unwrap_or(Isolation::StrictSerializable);
@@ -48,10 +49,10 @@ pub(super) fn judge(
     if judged.check.status != CheckStatus::Violation {
         return Ok(judged.check);
     }
-    let (context, promised) = (excuses.context, excuses.context.guarantees.promised_isolation());
+    let context = transactions.context;
+    let promised = context.guarantees.promised_isolation();
     let found = |judged: Judgement, standing| {
-        let mut anomaly =
-            Anomaly::of_isolation(judged.proofs, judged.counts.committed).expect("a violation has a proof");
+        let mut anomaly = judged.to_anomaly().expect("a violation has a proof");
         anomaly.guarantee = citation(promised.manual);
         Err(Box::new(Found {
             anomaly,
@@ -78,35 +79,54 @@ pub(super) fn judge(
         _ if demand.is_some() => return found(judged, Standing::Unexcused),
         _ => return Ok(broken.check),
     }
-    let (mut rest, loss) = excuses.unexplained(losses);
-    let mut unexplained = judge_history(&rest, model);
-    if let Some(loss) = loss.filter(|_| unexplained.check.status != CheckStatus::Violation) {
-        if broken.proofs.iter().all(may_follow_loss) {
-            let shown = if demand.is_some() { judged } else { broken };
-            return found(shown, Standing::Excused(Excuse::of_loss(loss, context, demand)));
+    // The first piece between these rollbacks that breaks the model.
+    let violation = |rollbacks: &[&Rollback<'_>], doubts_failures: bool| {
+        transactions.find(rollbacks, |mut piece, _| {
+            if doubts_failures {
+                piece.doubt_failures();
+            }
+            Some(judge_history(&piece, model)).filter(|judged| judged.check.status == CheckStatus::Violation)
+        })
+    };
+    let rollbacks = transactions.rollbacks;
+    let unexplained = match violation(rollbacks, false) {
+        Some(unexplained) => unexplained,
+        None if broken.proofs.iter().all(may_follow_rollback) => {
+            let fails = |rollbacks: &[&Rollback<'_>]| violation(rollbacks, false).is_some();
+            let standing = Excuse::among(
+                rollbacks,
+                context,
+                demand.clone(),
+                &spans(&broken.proofs[0]),
+                fails,
+            );
+            return found(if demand.is_some() { judged } else { broken }, standing);
         }
-        unexplained = broken;
-        unexplained.proofs.retain(|proof| !may_follow_loss(proof));
-        let proof = &unexplained.proofs[0];
-        unexplained.check.detail = format!("{}, which no loss explains: {}", proof.title(), proof.sentence());
-    }
-    if !excuses.trusts_errors && unexplained.rests_on_failure() {
-        rest.doubt_failures();
-        let certain = judge_history(&rest, model);
-        if certain.check.status != CheckStatus::Violation {
-            let why = "the client's `fail` may be wrong; if it is right, set `trust_errors: true` in the store file";
-            return found(unexplained, Standing::Doubtful(why.to_owned()));
+        // These are in transactions that belong to no piece.
+        None => {
+            let mut rest = broken;
+            rest.lost_append = None;
+            rest.proofs.retain(|proof| !may_follow_rollback(proof));
+            let proof = &rest.proofs[0];
+            rest.check.detail = format!("{}, which no loss explains: {}", proof.title(), proof.sentence());
+            rest
         }
-        unexplained = certain;
+    };
+    if trusts_errors || !unexplained.rests_on_failure() {
+        return found(unexplained, Standing::Unexcused);
     }
-    excuses.restore_readers(&mut unexplained);
-    let ends = unexplained.proofs.iter().map(|proof| {
-        let telling = (0..proof.transactions.len()).filter(|index| !proof.is_only_source(*index));
-        telling.filter_map(|index| proof.transactions[index].end).max()
-    });
-    let shown_at = ends.flatten().min().unwrap_or(Nanos::MAX);
-    found(
-        unexplained,
-        Standing::without_excuse(context, shown_at, demand.is_some()),
-    )
+    let why = "the client's `fail` may be wrong; if it is right, set `trust_errors: true` in the store file";
+    match violation(rollbacks, true) {
+        Some(certain) => found(certain, Standing::Unexcused),
+        None => found(unexplained, Standing::Doubtful(why.to_owned())),
+    }
+}
+
+/// Whether a rollback can make this anomaly. It drops whole transactions, and an old leader serves old states.
+fn may_follow_rollback(proof: &Proof) -> bool {
+    proof.phenomenon.is_cycle()
+        || matches!(
+            proof.phenomenon,
+            Phenomenon::IncompatibleOrder | Phenomenon::LostUpdate
+        )
 }

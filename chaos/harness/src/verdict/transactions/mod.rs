@@ -1,22 +1,24 @@
 //! The checks of transactions. `chaos/docs/transactions.md` is their manual.
 //!
-//! The checker finds the anomalies. `isolation` and `appends` say how far the manual of the store allows them, by the `excuses` of the run.
+//! The checker finds the anomalies. `isolation` and `appends` say how far the manual of the store allows them, by checking the `pieces`
+//! between the rollbacks of the run.
 
 mod appends;
-mod excuses;
 mod isolation;
+mod pieces;
 #[cfg(test)]
 mod tests;
 
 use checker::transactions::History;
 use record::format::plural;
-use record::transaction::Isolation;
-use record::{Anomaly, Check, CheckName, CheckStatus, Citation, Nanos};
+use record::transaction::{Isolation, Proof};
+use record::{Anomaly, Check, CheckName, CheckStatus, Citation, EventKind, Nanos};
 
-use self::excuses::Excuses;
-use super::standing::Standing;
+use self::pieces::Transactions;
+use super::standing::{Standing, trusts_errors};
 use crate::analysis::history::CheckContext;
 use crate::analysis::seconds;
+use crate::analysis::timeline::{Judged, Span, Terms, decide};
 use crate::scenario::{LostWrites, Scenario};
 use crate::transactions::{Transaction, events};
 
@@ -34,25 +36,8 @@ pub(crate) fn has_enough_commits(scenario: &Scenario, transactions: &[Transactio
 pub(crate) struct RunFacts {
     /// Whether the run was stopped or interrupted.
     pub(crate) is_cut_short: bool,
-    /// Whether the nodes were not seen to differ after the load.
-    pub(crate) has_converged: bool,
     /// The model that the command line demands.
     pub(crate) model: Option<Isolation>,
-}
-
-impl RunFacts {
-    /// The facts of a run with these other checks.
-    pub(crate) fn new(is_cut_short: bool, checks: &[Check]) -> RunFacts {
-        let differ = |check: &Check| {
-            check.name == CheckName::Converges
-                && !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped)
-        };
-        RunFacts {
-            is_cut_short,
-            has_converged: !checks.iter().any(differ),
-            model: None,
-        }
-    }
 }
 
 /// An anomaly, and whether it counts against the store.
@@ -81,36 +66,78 @@ pub(crate) fn judge(
             return checks.push(CheckName::Isolation.check(CheckStatus::Inconclusive, detail));
         }
     };
-    let (excuses, losses) = (Excuses::new(scenario, transactions, context), history.losses());
-    let mut results = Vec::new();
-    if scenario.checks.lost_writes == LostWrites::None {
-        results.push((
-            CheckName::LostAppends,
-            appends::judge(&history, &losses, &excuses, run),
-        ));
-    }
-    let demand = isolation::demand(scenario, run, context);
-    results.push((
-        CheckName::Isolation,
-        isolation::judge(&history, &losses, &excuses, demand),
-    ));
-    let too_thin = too_thin(transactions, context);
-    for (name, result) in results {
-        checks.push(match (result, &too_thin) {
-            (Err(mut found), why) => {
-                found.standing = found
-                    .standing
-                    .unless_in_doubt(why.clone().filter(|_| !run.is_cut_short));
-                report(name, *found, anomalies)
-            }
-            (Ok(_), _) if run.is_cut_short => {
-                name.check(CheckStatus::Skipped, "the run ended early".to_owned())
-            }
-            (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why.clone()),
-            (Ok(check), None) => check,
+    let (too_thin, demand) = (
+        too_thin(transactions, context),
+        isolation::demand(scenario, run, context),
+    );
+    let names = [CheckName::LostAppends, CheckName::Isolation].into_iter();
+    for name in names.skip(usize::from(scenario.checks.lost_writes != LostWrites::None)) {
+        let is_demanded = match name {
+            CheckName::Isolation => demand.is_some(),
+            _ => context.demands.source(name).is_some(),
+        };
+        let judged = decide(context.timeline, is_demanded, |terms| {
+            let sound = (!terms.trusts_all()).then(|| without_doubted(transactions, terms));
+            let (all, history) = sound
+                .as_ref()
+                .map_or((transactions, &history), |(all, history)| (&all[..], history));
+            let transactions = Transactions {
+                context,
+                all,
+                rollbacks: terms.rollbacks,
+            };
+            let result = match name {
+                CheckName::Isolation => {
+                    isolation::judge(history, &transactions, demand.clone(), trusts_errors(scenario))
+                }
+                _ => appends::judge(history, &transactions),
+            };
+            let mut anomalies = Vec::new();
+            let check = match (result, &too_thin) {
+                (Err(mut found), why) => {
+                    found.standing = found
+                        .standing
+                        .unless_in_doubt(why.clone().filter(|_| !run.is_cut_short));
+                    report(name, *found, &mut anomalies)
+                }
+                (Ok(_), _) if run.is_cut_short => {
+                    name.check(CheckStatus::Skipped, "the run ended early".to_owned())
+                }
+                (Ok(_), Some(why)) => name.check(CheckStatus::Inconclusive, why.clone()),
+                (Ok(check), None) => check,
+            };
+            let checks = vec![check];
+            Judged { checks, anomalies }
         });
+        checks.extend(judged.checks);
+        anomalies.extend(judged.anomalies);
     }
     anomalies.sort_by_key(|anomaly| anomaly.allowed);
+}
+
+/// The transactions and their history, in which the answers that these terms leave out are unknown outcomes.
+fn without_doubted(transactions: &[Transaction], terms: Terms<'_>) -> (Vec<Transaction>, History) {
+    let mut sound = transactions.to_vec();
+    for end in sound.iter_mut().filter_map(|one| one.completion.as_mut()) {
+        if terms.doubts(end.node.as_deref(), end.time) {
+            (end.kind, end.steps) = (EventKind::Info, Vec::new());
+        }
+    }
+    let history = History::of_events(&events(&sound)).expect("unknown outcomes keep a history valid");
+    (sound, history)
+}
+
+/// The transactions of a proof, without those that have only written what was read.
+fn spans(proof: &Proof) -> Vec<Span<'_>> {
+    let all = proof.transactions.iter().enumerate();
+    let telling = all.filter(|(index, _)| !proof.is_only_source(*index));
+    let spans = telling.map(|(_, one)| Span {
+        node: one.node.as_deref(),
+        from: one.start.unwrap_or(0),
+        until: one.end.unwrap_or(Nanos::MAX),
+        is_final: false,
+    });
+    spans.collect()
 }
 
 /// The check of an anomaly. The anomaly is kept unless it is in doubt.
@@ -139,12 +166,14 @@ fn too_thin(transactions: &[Transaction], context: CheckContext<'_>) -> Option<S
     let commits = || of_load().filter_map(Transaction::committed);
     let ended = of_load().map(|one| one.invocation.time).max().unwrap_or(0);
     let healed = context
+        .timeline
         .events
         .faults
         .iter()
         .filter_map(|window| window.healed)
         .max();
-    let last = commits().max().unwrap_or(0);
+    let writers = of_load().filter(|one| one.writes());
+    let last = writers.filter_map(Transaction::committed).max().unwrap_or(0);
     let why = if commits().count() < COMMITS_MIN {
         let all = plural(of_load().count() as u64, "transaction");
         format!(
@@ -152,7 +181,7 @@ fn too_thin(transactions: &[Transaction], context: CheckContext<'_>) -> Option<S
             commits().count()
         )
     } else if last < healed.unwrap_or(Nanos::MAX).min(ended / 4 * 3) {
-        format!("no transaction committed after {}", seconds(last))
+        format!("no transaction that writes committed after {}", seconds(last))
     } else {
         return None;
     };

@@ -7,12 +7,12 @@ use record::transaction::{Step, TransactionEvent};
 use record::{EventKind, NodeSample, Role};
 
 use super::*;
-use crate::analysis::history::Events;
+use crate::analysis::timeline::{Events, Timeline};
 
 const WRITE_SKEW: &str = "5 x= y+1; 5 y= x+1; 99 x=1 y=1";
 const READ_SKEW: &str = "5 x= y=1; 5 x+1 y+1; 99 x=1 y=1";
 /// n1 acknowledges an append that n2 does not get before it takes over at 10 s.
-const LOST_IN_FAILOVER: &str = "9.5 x+1; 9.8 x=1; 11 @n2 x+2; 99 @n2 x=2";
+const LOST_IN_FAILOVER: &str = "9.5 x+1; 9.8 x=1; 11 @n2 x+2; 99 @n2 x+3 x=2,3";
 
 fn time(seconds: f64) -> Nanos {
     (seconds * 1e9) as Nanos
@@ -64,6 +64,8 @@ struct Run {
     scenario: Scenario,
     /// When n2 takes over.
     failover: f64,
+    /// For how long n1 goes on leading after that.
+    overlap: f64,
     /// Until when other keys are used correctly.
     traffic_until: u32,
     facts: RunFacts,
@@ -77,8 +79,12 @@ impl Run {
         Run {
             scenario: Scenario::parse("a.yaml", &text).unwrap(),
             failover: 100.0,
+            overlap: 0.0,
             traffic_until: 60,
-            facts: RunFacts::new(false, &[]),
+            facts: RunFacts {
+                is_cut_short: false,
+                model: None,
+            },
         }
     }
 
@@ -91,10 +97,11 @@ impl Run {
 
     fn judge(&self, history: &str) -> (Vec<Check>, Vec<Anomaly>) {
         let others = (0..self.traffic_until).flat_map(|at| {
+            let [node, last] = [at, 99].map(|at| if f64::from(at) < self.failover { "n1" } else { "n2" });
             [
-                format!("{at} o{at}+1"),
-                format!("{at} o{at}=1"),
-                format!("99 o{at}=1"),
+                format!("{at} @{node} o{at}+1"),
+                format!("{at} @{node} o{at}=1"),
+                format!("99 @{last} o{at}=1"),
             ]
         });
         let texts = history.split_terminator(';').map(str::to_owned).chain(others);
@@ -105,26 +112,26 @@ impl Run {
         );
         transactions.sort_by_key(|one| one.invocation.time);
         let samples = (0..600).map(|tenth| time(0.1) * tenth).flat_map(|at| {
-            let (leader, follower) = if at < time(self.failover) {
-                ("n1", "n2")
-            } else {
-                ("n2", "n1")
-            };
-            [
-                NodeSample::bare(follower, at, Role::Follower),
-                NodeSample::bare(leader, at, Role::Leader),
-            ]
+            let n1_leads = at < time(self.failover + self.overlap);
+            [("n1", n1_leads), ("n2", at >= time(self.failover))].map(|(node, leads)| {
+                NodeSample::bare(node, at, if leads { Role::Leader } else { Role::Follower })
+            })
         });
         let scenario = &self.scenario;
+        let (guarantees, demands) = (
+            &scenario.guarantees(&scenario.given_settings(&[])),
+            &scenario.demands,
+        );
+        let events = Events {
+            faults: &[],
+            effects: &[],
+            samples: &Vec::from_iter(samples),
+            replicas: &["n1", "n2", "n3"].map(str::to_owned),
+        };
         let context = CheckContext {
-            guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
-            demands: &scenario.demands,
-            events: Events {
-                faults: &[],
-                effects: &[],
-                samples: &Vec::from_iter(samples),
-                replicas: &["n1", "n2", "n3"].map(str::to_owned),
-            },
+            guarantees,
+            demands,
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         let (mut checks, mut anomalies) = (Vec::new(), Vec::new());
         judge(
@@ -229,13 +236,15 @@ fn a_failover_excuses_only_what_it_may_lose() {
         [NotPromised, Violation],
     );
     // A part of the transaction has survived.
-    run.check("9.5 x+1 y+1; 99 @n2 x= y=1", [NotPromised, Violation]);
+    run.check("9.5 x+1 y+1; 99 @n2 x= y=1", [Violation, Violation]);
 }
 
 #[test]
 fn a_deposed_leader_may_serve_an_old_state_but_no_impossible_one() {
     let run = Run::of("redis", "").with_failover();
-    run.check("9 x+1; 9.5 x=; 99 @n2 x=1", [Pass, NotPromised]);
+    run.check("9 x+1; 9.5 x=; 99 @n2 x=1", [Pass, Violation]);
+    let run = Run { overlap: 5.0, ..run };
+    run.check("11 @n2 x+1; 12 x=; 99 @n2 x=1", [Pass, NotPromised]);
     run.check("9.5 x+1 y+1; 9.8 x=1 y=; 99 @n2 x=1 y=1", [Pass, Violation]);
     run.check("9.5 x+1 fail; 9.8 x=1; 99 @n2 x=", [Pass, Violation]);
     run.check("9.5 x+1; 9.8 x=1,7; 99 @n2 x=", [NotPromised, Violation]);
@@ -255,7 +264,8 @@ fn a_synchronous_primary_may_show_an_unacknowledged_append_that_a_failover_loses
         &LOST_IN_FAILOVER.replacen("x+1", "x+1 unknown", 1),
         [Pass, NotPromised],
     );
-    run.check(LOST_IN_FAILOVER, [Violation, Violation]);
+    // Each piece is serializable by itself.
+    run.check(LOST_IN_FAILOVER, [Violation, NotPromised]);
 }
 
 #[test]
@@ -269,7 +279,10 @@ fn an_allowed_loss_does_not_hide_keys_that_were_not_read() {
 
 #[test]
 fn a_lost_append_is_a_violation_even_where_it_is_serializable() {
-    Run::of("postgres", "").check("5 x+1; 99 x=", [Violation, NotPromised]);
+    let run = Run::of("postgres", "");
+    run.check("5 x+1; 99 x+2 x=2", [Violation, NotPromised]);
+    // The final read of an earlier release may have got an old snapshot.
+    run.check("5 x+1; 99 x=", [Inconclusive, NotPromised]);
 }
 
 #[test]

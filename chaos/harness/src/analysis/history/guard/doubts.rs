@@ -11,8 +11,8 @@ use stores::declared::answer::Claim;
 use super::super::operation::Operation;
 use super::super::origin::looks_like_another_run;
 use super::unexplained::claim_of;
-use crate::analysis::history::Events;
 use crate::analysis::seconds;
+use crate::analysis::timeline::Events;
 
 /// With fewer writes at a node that was down, it may be chance that nobody has read one.
 const WRITES_WHILE_DOWN_MIN: usize = 10;

@@ -17,11 +17,9 @@ use stores::declared::Adapter;
 use stores::store::Allows;
 
 use self::doubts::Doubt;
-use super::operation::Operation;
-use super::{CheckContext, Judged, is_violation, judge};
-
-/// The first process ID for operations whose outcome is changed to unknown: each needs a process of its own.
-const FIRST_SPARE_PROCESS: u64 = 1 << 41;
+use super::operation::{FIRST_SPARE_PROCESS, Operation};
+use super::{CheckContext, is_violation, judge};
+use crate::analysis::timeline::Judged;
 
 /// The result of [`judge_guarded`].
 pub(crate) struct Guarded {
@@ -60,8 +58,8 @@ pub(crate) fn judge_guarded(
         doubts::mismatches(&recorded, adapter),
         doubts::foreign_values(&recorded, adapter),
     );
-    let truncated = doubts::truncated(&recorded, context.events);
-    let truncated_writes = doubts::truncated_writes(&recorded, context.events);
+    let truncated = doubts::truncated(&recorded, context.timeline.events);
+    let truncated_writes = doubts::truncated_writes(&recorded, context.timeline.events);
     let texts = foreign
         .iter()
         .chain(&truncated)
@@ -88,7 +86,7 @@ pub(crate) fn judge_guarded(
             truncated,
             truncated_writes,
             foreign,
-            doubts::acknowledged_while_down(&recorded, context.events, adapter),
+            doubts::acknowledged_while_down(&recorded, context.timeline.events, adapter),
         ];
         let doubts: Vec<Doubt> = misread.into_iter().flatten().chain(claims).collect();
         match (!doubts.is_empty()).then(|| without(&Vec::from_iter(&doubts))) {
@@ -107,7 +105,7 @@ pub(crate) fn judge_guarded(
                     !is_violated(&without(&with_swaps))
                 };
                 let all = doubts::all_swaps(&recorded, adapter).filter(clears);
-                let raced = doubts::raced_swaps(&recorded, context.events.faults, adapter);
+                let raced = doubts::raced_swaps(&recorded, context.timeline.events.faults, adapter);
                 if let Some(raced) =
                     raced.filter(|swaps| all.is_some() && !adapter.trusts_errors && clears(swaps))
                 {

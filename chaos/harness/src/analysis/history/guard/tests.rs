@@ -4,8 +4,9 @@ use record::{FaultWindow, Function, MISMATCH, Recovery, Value};
 use stores::declared::answer::Claim;
 use stores::store::{Allows, Guarantees};
 
-use super::super::{Demanded, Events};
+use super::super::Demanded;
 use super::*;
+use crate::analysis::timeline::{Events, Timeline};
 
 struct Lenient;
 
@@ -103,19 +104,21 @@ impl Script {
         for allows in &self.allows {
             guarantees.allow(*allows, "it may", "manual");
         }
+        let (guarantees, demands) = (&guarantees, &Lenient);
+        let events = Events {
+            faults: &self.faults,
+            effects: &Vec::from_iter(
+                self.faults
+                    .iter()
+                    .map(record::effects::FaultEffect::of_earlier_release),
+            ),
+            samples: &[],
+            replicas: &[],
+        };
         let context = CheckContext {
-            guarantees: &guarantees,
-            demands: &Lenient,
-            events: Events {
-                faults: &self.faults,
-                effects: &Vec::from_iter(
-                    self.faults
-                        .iter()
-                        .map(record::effects::FaultEffect::of_earlier_release),
-                ),
-                samples: &[],
-                replicas: &[],
-            },
+            guarantees,
+            demands,
+            timeline: &Timeline::new(events, guarantees, demands, false),
         };
         let history = History::new(&self.events).unwrap();
         judge_guarded(&history, options, context, &adapter).judged

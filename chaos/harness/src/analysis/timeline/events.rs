@@ -1,4 +1,4 @@
-//! What happened to the nodes during a run: the possible causes of anomalies.
+//! The faults of a run with their effects, and what the nodes have reported.
 
 use record::effects::FaultEffect;
 use record::{FaultWindow, Nanos, NodeSample};
@@ -22,9 +22,9 @@ pub(crate) struct Events<'a> {
 
 /// A fault that was injected.
 #[derive(Clone, Copy)]
-pub(super) struct Cause<'a> {
-    pub(super) window: &'a FaultWindow,
-    pub(super) effect: FaultEffect,
+pub(in crate::analysis) struct Cause<'a> {
+    pub(in crate::analysis) window: &'a FaultWindow,
+    pub(in crate::analysis) effect: FaultEffect,
 }
 
 impl<'a> Events<'a> {
@@ -43,7 +43,7 @@ impl<'a> Events<'a> {
         Replication::new(self.samples, restarts.collect())
     }
 
-    pub(super) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
+    pub(in crate::analysis) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
         assert_eq!(self.faults.len(), self.effects.len(), "each fault has its effect");
         let all = self.faults.iter().zip(self.effects);
         all.filter(|(window, _)| window.injected.is_some())
@@ -55,25 +55,25 @@ impl<'a> Events<'a> {
 }
 
 impl Cause<'_> {
-    pub(super) fn hits(self, node: &str) -> bool {
+    pub(in crate::analysis) fn hits(self, node: &str) -> bool {
         self.window.targets.iter().any(|target| target == node)
     }
 
     /// Whether a target may lack writes that were acknowledged while the fault was in force, or may be the only node that has them.
-    pub(super) fn separates(self) -> bool {
+    pub(in crate::analysis) fn separates(self) -> bool {
         self.effect.blocks_replication || self.effect.alters_files()
     }
 
-    pub(super) fn begins(self) -> Nanos {
+    pub(in crate::analysis) fn begins(self) -> Nanos {
         self.effect.begins(self.window)
     }
 
-    pub(super) fn healed(self) -> Nanos {
+    pub(in crate::analysis) fn healed(self) -> Nanos {
         self.window.healed.unwrap_or(Nanos::MAX)
     }
 
     /// The label and time of the fault, for messages.
-    pub(super) fn named(self) -> String {
+    pub(in crate::analysis) fn named(self) -> String {
         format!("{} at {}", self.window.label, seconds(self.window.injecting))
     }
 }

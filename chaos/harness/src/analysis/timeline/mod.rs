@@ -1,0 +1,161 @@
+//! What the faults of a run did to its nodes, as far as safety is concerned. `chaos/docs/rules.md` is the manual.
+//!
+//! The [`Timeline`] says where the manual of the store allows a [`Rollback`], and from when on a node is a [`Suspect`]. A workload cuts its
+//! history into [`Pieces`] at the rollbacks, and checks each piece strictly. [`decide`] says what its findings are worth.
+
+mod decision;
+mod events;
+mod pieces;
+mod rollbacks;
+mod suspects;
+
+use record::Nanos;
+use stores::store::{Allows, Guarantees};
+
+pub(crate) use self::decision::{Judged, Terms, decide};
+pub(in crate::analysis) use self::events::Cause;
+pub(crate) use self::events::Events;
+pub(crate) use self::pieces::{Piece, Pieces, Place, Span};
+pub(crate) use self::rollbacks::Rollback;
+use self::suspects::Suspect;
+use super::history::Demanded;
+use super::replication::Replication;
+
+const SECOND: Nanos = 1_000_000_000;
+/// For how long a node may lag after its fault was healed, if no index shows when it has caught up.
+const CATCH_UP: Nanos = 15 * SECOND;
+/// How late a healthy node may be with its replication, its periodic sync, and the index that it reports.
+const MARGIN: Nanos = 2 * SECOND;
+
+/// The rollbacks and the suspect nodes of a run.
+pub(crate) struct Timeline<'a> {
+    /// What the timeline is made from.
+    pub(crate) events: Events<'a>,
+    pub(crate) replication: Replication<'a>,
+    /// The rollbacks that the manual allows, also those that the user forbids.
+    rollbacks: Vec<Rollback<'a>>,
+    /// Empty if the store has to survive altered files.
+    suspects: Vec<Suspect<'a>>,
+    /// Whether the store promises to survive altered files, or the user demands it.
+    pub(crate) must_survive_damage: bool,
+    /// When nodes may have lost what they had not synced: the targets of a crash, or all nodes if it has led to a rollback.
+    pub(crate) unsynced_losses: Vec<(Nanos, &'a [String])>,
+}
+
+/// A fault that can keep writes from its targets. They are away until they have caught up.
+struct Absence<'a> {
+    cause: Cause<'a>,
+    /// Until when the targets may be away.
+    until: Nanos,
+    /// Until when that is no mere assumption.
+    certain_until: Nanos,
+}
+
+impl<'a> Timeline<'a> {
+    /// In a store that `has_shards`, each key is rolled back by itself.
+    pub(crate) fn new(
+        events: Events<'a>,
+        guarantees: &Guarantees,
+        demands: &dyn Demanded,
+        has_shards: bool,
+    ) -> Timeline<'a> {
+        let mut timeline = Timeline {
+            events,
+            replication: events.replication(),
+            rollbacks: Vec::new(),
+            suspects: Vec::new(),
+            must_survive_damage: guarantees.survives_damage
+                || demands.against(Allows::LossInFailover).is_some(),
+            unsynced_losses: Vec::new(),
+        };
+        if guarantees.allowances.is_empty() && timeline.must_survive_damage {
+            return timeline;
+        }
+        let absences = timeline.absences();
+        timeline.rollbacks = rollbacks::find(&timeline, &absences, guarantees, has_shards);
+        if !timeline.must_survive_damage {
+            timeline.suspects = suspects::find(&timeline, &absences);
+        }
+        timeline.unsynced_losses = timeline.find_unsynced_losses(&absences, &demands.tighten(guarantees));
+        timeline
+    }
+
+    /// Whether an answer of this node at this time is in doubt.
+    pub(crate) fn is_suspect(&self, node: Option<&str>, time: Nanos) -> bool {
+        self.suspects.iter().any(|suspect| suspect.covers(node, time))
+    }
+
+    /// From when on all nodes are suspect.
+    pub(crate) fn all_suspect_from(&self) -> Option<Nanos> {
+        let of_all = self.suspects.iter().filter(|suspect| suspect.node.is_none());
+        of_all.map(|suspect| suspect.from).min()
+    }
+
+    fn absences(&self) -> Vec<Absence<'a>> {
+        let has_indexes = self.replication.has_indexes();
+        let causes = self.events.causes().filter(|cause| cause.separates());
+        let absences = causes.map(|cause| {
+            let healed = cause.healed();
+            let (until, certain_for) = if has_indexes {
+                (self.caught_up(cause), CATCH_UP)
+            } else {
+                (healed.saturating_add(CATCH_UP), MARGIN)
+            };
+            Absence {
+                cause,
+                until,
+                certain_until: until.min(healed.saturating_add(certain_for)),
+            }
+        });
+        absences.collect()
+    }
+
+    /// When each target of a fault was seen to have all that the leader had at the healing, or to be the only leader.
+    fn caught_up(&self, cause: Cause<'_>) -> Nanos {
+        let healed = cause.healed();
+        let replicas = self.events.replicas.iter().filter(|node| cause.hits(node));
+        let times = replicas.map(|node| {
+            let times = [
+                self.replication.caught_up(node, healed),
+                self.replication.leads_alone(node, healed),
+            ];
+            times.into_iter().flatten().min().unwrap_or(Nanos::MAX)
+        });
+        times.max().unwrap_or(healed)
+    }
+
+    fn find_unsynced_losses(
+        &self,
+        absences: &[Absence<'a>],
+        guarantees: &Guarantees,
+    ) -> Vec<(Nanos, &'a [String])> {
+        let allowances = &guarantees.allowances;
+        let crashes = absences.iter().filter(|absence| {
+            let effect = absence.cause.effect;
+            let mut allowed = allowances.iter().map(|allowance| allowance.allows);
+            allowed
+                .any(|allows| matches!(allows, Allows::LossInCrash { after, .. } if after.includes(effect)))
+        });
+        let losses = crashes.filter_map(|crash| {
+            let at = crash.cause.window.injected?.max(crash.cause.begins());
+            let spreads = self.rollbacks.iter().any(|rollback| {
+                rollback.is_loss()
+                    && allowances.contains(&rollback.allowance)
+                    && crash.covers(rollback.period.from)
+            });
+            let nodes = if spreads {
+                self.events.replicas
+            } else {
+                &crash.cause.window.targets
+            };
+            (at < Nanos::MAX).then_some((at, nodes))
+        });
+        losses.collect()
+    }
+}
+
+impl Absence<'_> {
+    fn covers(&self, time: Nanos) -> bool {
+        (self.cause.begins()..=self.until).contains(&time)
+    }
+}
