@@ -253,6 +253,8 @@ pub struct Report {
     pub bytes_dropped: u64,
     /// Those of them in files that an earlier process of the node had failed to sync.
     pub bytes_inherited: u64,
+    /// Whether the node has ever written or synced a file in its data directory.
+    pub has_written: bool,
     /// The writes that the tracer could not see, each with the reason.
     pub unseen: BTreeSet<String>,
     /// The programs whose clocks could not be changed, each with the reason.

@@ -185,7 +185,7 @@ impl Testbed for SimulatedCluster {
         for (&node, loss) in injection.nodes.iter().zip(losses) {
             injection.evidence.push(cut.record_loss(&self.name(node), loss));
         }
-        cut.conclude(injection);
+        cut.conclude(None, injection);
         Ok(())
     }
 

@@ -1,12 +1,10 @@
-//! Evidence of a power cut: which data was lost, and whether it differs from a kill.
+//! Evidence of a power cut: which data was lost.
 
 use reports::count;
 use reports::record::Evidence;
 use server::faults::Loss;
 
 use super::{Deviation, Injection, evidence_of};
-
-const NOTHING_UNSYNCED: &str = "no unsynced data was seen at that moment";
 
 /// A power cut that hits some nodes at the same moment.
 #[derive(Debug, Default)]
@@ -30,21 +28,20 @@ impl PowerCut {
         evidence_of(true, format!("{who} lost its power{lost}"))
     }
 
-    /// Adds evidence against the fault if no node had unsynced data.
-    pub(crate) fn conclude(&self, injection: &mut Injection<'_>) {
-        if !self.had_unsynced_data {
-            injection.deviations.push(Deviation::NothingUnsynced);
+    /// Notes that no node had unsynced data, if so. The cut has worked nevertheless, unless it is `blind` to writes of the nodes.
+    pub(crate) fn conclude(&self, blind: Option<&str>, injection: &mut Injection<'_>) {
+        if self.had_unsynced_data {
+            return;
+        }
+        injection.deviates(
+            Deviation::NothingUnsynced,
+            "no unsynced data was seen at that moment",
+        );
+        if let Some(why) = blind {
             injection.add_evidence(
                 false,
-                format!("{NOTHING_UNSYNCED}, so the power cut had the same effect as a kill"),
+                format!("{why}, so the power cut had the same effect as a kill"),
             );
-        }
-    }
-
-    /// Like `conclude`, for a cut that is aimed at an operation on a file. Its moment is its effect, so it need not lose data.
-    pub(crate) fn conclude_aimed(&self, injection: &mut Injection<'_>) {
-        if !self.had_unsynced_data {
-            injection.deviates(Deviation::NothingUnsynced, NOTHING_UNSYNCED);
         }
     }
 }

@@ -148,6 +148,7 @@ impl Engine {
         let mut report = Report {
             bytes_dropped: self.disk.journal.bytes_dropped(),
             bytes_inherited: self.disk.journal.bytes_inherited(),
+            has_written: self.disk.has_written,
             unseen: self.disk.journal.unseen(),
             ..Report::default()
         };

@@ -35,7 +35,7 @@ pub(super) async fn cut(
         }
     }
     if result.is_ok() {
-        cut.conclude(injection);
+        cut.conclude(None, injection);
     }
     result
 }

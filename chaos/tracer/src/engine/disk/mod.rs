@@ -31,6 +31,8 @@ pub(super) struct Disk {
     pub(super) journal: Journal,
     pub(super) rules: Rules,
     pub(super) census: Census,
+    /// Whether the node has ever written or synced a file in its data directory.
+    pub(super) has_written: bool,
     data: DataDirectory,
     /// In the order of their arrival.
     held: Vec<Held>,
@@ -71,6 +73,7 @@ impl Disk {
             journal: Journal::new(data.real.clone()),
             rules: Rules::default(),
             census: Census::default(),
+            has_written: false,
             data,
             held: Vec::new(),
             running: HashMap::new(),
@@ -174,6 +177,7 @@ impl Disk {
         };
         if let Some((operation, [name, _])) = what.operation() {
             self.census.add(operation, name);
+            self.has_written |= name.is_relative() && matches!(operation, crate::Operation::Write | crate::Operation::Sync);
         }
         let delays = self.delays(&what);
         if delays.is_empty() && !self.is_blocked() {

@@ -51,21 +51,23 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let reports = self.ask_tracers(nodes, cut).await;
         self.ask_tracers(nodes, |_| Request::RemoveRule(rule)).await?;
 
-        let mut cut = PowerCut::default();
+        let (mut cut, mut blind) = (PowerCut::default(), None);
         for ((&node, pid), report) in nodes.iter().zip(pids).zip(reports?) {
             let who = process::describe(&self.cluster, node, pid, leader);
             injection.evidence.push(cut.record_loss(&who, report.loss));
             let name = self.name(node);
+            if !report.unseen.is_empty() {
+                blind = Some(format!("the tracer cannot see all writes of {name}"));
+            } else if !report.has_written {
+                blind = Some(format!("{name} has written nothing in `{{data}}`"));
+            }
             unseen(&name, &report)
                 .into_iter()
                 .for_each(|limits| injection.notes(limits));
             self.excuse_failed_sync(node, &report, injection);
         }
-        if is_aimed {
-            cut.conclude_aimed(injection);
-        } else {
-            cut.conclude(injection);
-        }
+        // The effect of an aimed cut is its moment.
+        cut.conclude(blind.as_deref().filter(|_| !is_aimed), injection);
         injection.model = Some(model);
         self.errors.models.insert(model.to_string());
         killed
