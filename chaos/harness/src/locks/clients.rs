@@ -1,5 +1,7 @@
 //! Each client tries a random lock. If it gets it, it releases it after a while, or abandons it like a client that has crashed.
+//! Every second owner that abandons a lock has only stalled: it outlives its TTL, and then releases the lock.
 
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -21,6 +23,8 @@ use crate::testbed::Service;
 const PAUSE_MS: std::ops::Range<u64> = 20..80;
 /// How often a client leaves a node that answers. Otherwise all would stay with a deposed leader, and none would meet its successor.
 const ROAMING: f64 = 0.03;
+/// When an owner that has stalled releases its lock, in TTLs after the grant. By then, the next owner usually holds it.
+const STALL_TTLS: f64 = 1.5;
 
 /// The running clients. Dropping them stops them.
 pub(crate) struct LockClients {
@@ -99,32 +103,42 @@ struct Client {
 impl Client {
     async fn compete(mut self, locks: Locks, mut rng: ChaCha8Rng) {
         // A fixed share instead of chance, beginning with the first grant, so that a short run tests expiry too.
-        let mut abandon_percent = 99;
+        let (mut abandon_percent, mut abandoned) = (99, 0);
+        let mut stalled = VecDeque::<(Nanos, String, String)>::new();
         for attempt in 1_u64.. {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
+            if let Some((_, name, owner)) = stalled.pop_front_if(|(until, ..)| *until <= self.clock.now()) {
+                self.release(&name, &owner).await;
+            }
             if rng.random_bool(ROAMING) {
                 self.nodes.move_at_random(&mut rng);
             }
             let name = format!("whitewater-lock-{}", rng.random_range(0..locks.names.value));
             let owner = format!("c{}-{attempt}", self.number);
-            if !matches!(
-                self.attempt(Function::Acquire, &name, &owner).await,
-                LockOutcome::Granted { .. }
-            ) {
+            let LockOutcome::Granted { ttl, .. } = self.attempt(Function::Acquire, &name, &owner).await
+            else {
                 continue;
-            }
+            };
             abandon_percent = abandon_percent % 100 + u32::from(locks.abandon.0);
-            if abandon_percent >= 100 {
+            if abandon_percent < 100 {
+                sleep(locks.hold.0).await;
+                self.release(&name, &owner).await;
                 continue;
             }
-            sleep(locks.hold.0).await;
-            for _ in 0..self.nodes.node_count() {
-                if !matches!(
-                    self.attempt(Function::Release, &name, &owner).await,
-                    LockOutcome::Fail { .. }
-                ) {
-                    break;
-                }
+            abandoned += 1;
+            if (abandoned + self.number) % 2 == 0 {
+                let stall = (ttl as f64 * STALL_TTLS) as Nanos;
+                stalled.push_back((self.clock.now().saturating_add(stall), name, owner));
+            }
+        }
+    }
+
+    /// Releases a lock at the first node that does not reject the request.
+    async fn release(&mut self, name: &str, owner: &str) {
+        for _ in 0..self.nodes.node_count() {
+            let outcome = self.attempt(Function::Release, name, owner).await;
+            if !matches!(outcome, LockOutcome::Fail { .. }) {
+                break;
             }
         }
     }

@@ -25,7 +25,7 @@ pub(crate) struct Locks {
     ttl: Option<Spanned<Span>>,
     /// How long a client holds a lock before it releases it; less than `ttl`.
     pub(crate) hold: Spanned<Span>,
-    /// The share of the grants that are never released, so that they have to expire.
+    /// The share of the grants that have to expire. Every second one is released late, after 1.5 TTLs.
     pub(crate) abandon: Share,
 }
 

@@ -1,6 +1,6 @@
 """One node with keys and locks in its memory: locker.py PORT BUG.
 
-The bugs `early`, `token` and `stuck` spare the locks that `chaos doctor` tries; `anyone-releases` does not.
+The bugs `early`, `token`, `stuck` and `late` spare the locks that `chaos doctor` tries; `anyone-releases` does not.
 """
 
 import itertools
@@ -28,7 +28,7 @@ def execute(verb: str, key: str, text: str = "", ttl: float = 0) -> object:
     holder, expiry = locks.get(key, ("", 0))
     is_held = time.monotonic() < expiry
     if verb == "release":
-        return is_held and (holder == text or "anyone-releases" in BUGS) and bool(locks.pop(key))
+        return is_held and (holder == text or "anyone-releases" in BUGS or has("late", 0)) and bool(locks.pop(key))
     if is_held:
         return False, None, holder
     locks[key] = text, time.monotonic() + ttl * (0.01 if has("early", 0) else 1000 if has("stuck", 1) else 1)

@@ -31,6 +31,7 @@ fn sound_locks_pass() {
     assert_eq!(statuses(&scratch), [Pass; 3]);
     let history = fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap();
     assert!(history.starts_with("{\"format\":1,") && history.contains(r#""type":"released""#));
+    assert!(history.contains(r#""type":"not-held""#), "no release was late");
 }
 
 #[test]
@@ -57,6 +58,13 @@ fn each_check_catches_its_bug_and_shows_the_proof() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_late_release_must_not_free_the_lock_of_the_next_owner() {
+    let scratch = Scratch::new();
+    printed(&scratch.run(&locker(&scratch, "late", "100%"), &[]), 1);
+    assert_eq!(scratch.status_of("mutual_exclusion"), Violation);
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::verdict::standing::Standing;
 /// An owner that has held the lock.
 struct Hold<'a> {
     acquire: &'a LockOperation,
-    /// The acknowledged release.
+    /// The acknowledged release, if it was invoked within the TTL.
     release: Option<&'a LockOperation>,
     /// The latest time at which the hold can have begun.
     since: Nanos,
@@ -128,7 +128,7 @@ impl<'a> Hold<'a> {
             .releases_of(acquire)
             .last()
             .copied()
-            .filter(|one| one.outcome == LockOutcome::Released);
+            .filter(|one| one.outcome == LockOutcome::Released && one.invoked <= since + deadlines.ttl);
         let due = match release {
             Some(release) => deadlines.due(release.completed, 0),
             None => deadlines.due(since, deadlines.ttl),

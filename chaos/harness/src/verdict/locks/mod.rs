@@ -99,12 +99,11 @@ impl<'a> Lock<'a> {
     /// How often the lock was abandoned, and granted again.
     fn expiries(&self) -> u64 {
         let grants = self.completed(LockOperation::is_grant);
-        grants
-            .iter()
-            .rev()
-            .skip(1)
-            .filter(|grant| self.releases_of(grant).is_empty())
-            .count() as u64
+        let has_expired = |pair: &&[&LockOperation]| {
+            let release = self.releases_of(pair[0]).first();
+            release.is_none_or(|release| release.invoked > pair[1].completed)
+        };
+        grants.windows(2).filter(has_expired).count() as u64
     }
 }
 
