@@ -69,6 +69,20 @@ fn results_are_kept_and_held_to_the_table_as_it_is_now() {
 }
 
 #[test]
+fn a_refused_cell_does_not_start_and_is_not_sampled() {
+    let scratch = Scratch::new();
+    let table = "format: 2\nstores: [{ target: raft, refuse: [{ scenarios: [alone], reason: It needs two nodes. }] }]";
+    fs::write(scratch.folder.path().join("table.yaml"), table).unwrap();
+    let printed = controls(&scratch, "--scenario alone", 0);
+    assert!(
+        printed.contains("It needs two nodes.") && printed.contains("1 refused"),
+        "{printed}"
+    );
+    assert!(!scratch.out().join("raft").exists());
+    controls(&scratch, "--scenario alone --sample 1 --seed a", 2);
+}
+
+#[test]
 fn kept_records_are_judged_again_without_their_store() {
     let scratch = Scratch::new();
     let check = |code, said: &str| {

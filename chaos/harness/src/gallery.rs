@@ -7,7 +7,7 @@ use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome
 use reports::internal::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
-use crate::scenario::{Included, Scenario, ScenarioError, TRANSACTIONS};
+use crate::scenario::{Included, OF_WORKLOADS, Scenario, ScenarioError};
 
 /// A problem that has not shown in so many runs is not as expected.
 const TRIES_MAX: u64 = 3;
@@ -203,7 +203,7 @@ pub(crate) fn scenarios() -> impl Iterator<Item = &'static Included> {
         .iter()
         .map(|entry| &entry.included)
         .chain(RARE)
-        .chain([TRANSACTIONS])
+        .chain(OF_WORKLOADS)
 }
 
 /// A run of an entry.

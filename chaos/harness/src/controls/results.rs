@@ -102,7 +102,7 @@ impl Results {
             .filter(|run| run.inputs == *inputs)
             .peekable();
         let last = *runs.peek().filter(|last| !last.is_unconfirmed)?;
-        runs.find(|run| run.build == last.build && !run.is_unconfirmed && !expected.matches(&run.verdict))
+        runs.find(|run| run.build == last.build && !run.is_unconfirmed && !expected.accepts(&run.verdict))
             .or(Some(last))
     }
 }

@@ -48,6 +48,11 @@ impl Signature {
         Outcome::deserialize(serde_json::json!(self.outcome)).unwrap_or(Outcome::Pass)
     }
 
+    /// The terms that accuse the store.
+    pub(super) fn accusations(&self) -> impl Iterator<Item = &String> {
+        self.terms.iter().filter(|term| is_accusation(term))
+    }
+
     /// Whether nothing at all was found or left undecided.
     pub(crate) fn is_pass(&self) -> bool {
         Pattern::pass().matches(self)
@@ -133,6 +138,20 @@ impl fmt::Display for Pattern {
 
 fn is_listed(status: CheckStatus) -> bool {
     !matches!(status, CheckStatus::Pass | CheckStatus::Skipped)
+}
+
+/// Whether a text is a term that accuses the store.
+pub(super) fn is_accusation(term: &str) -> bool {
+    let has_failed = |status| {
+        matches!(
+            named(status),
+            Some(CheckStatus::Violation | CheckStatus::Liveness)
+        )
+    };
+    is_term(term)
+        && term
+            .split_once('=')
+            .map_or(term.starts_with("forbidden"), |(_, status)| has_failed(status))
 }
 
 fn is_term(term: &str) -> bool {

@@ -1,14 +1,20 @@
-//! The table of the controls: the stores with their safest settings, and every verdict that is not a pass, with its reason.
+//! The table of the controls: the stores with their safest settings, the cells that are refused, and the known bugs.
+//!
+//! A table of format 1 lists instead every verdict that is not a pass.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::Path;
 
 use hosts::yaml::{Problem, Spanned, nearest, parse_yaml, read_yaml, show_problems};
 use serde::Deserialize;
 
-use super::{Pattern, Signature, Versions};
+use super::expectation::KnownBug;
+use super::signature::is_accusation;
+use super::{Expectation, Pattern, Versions};
 use crate::scenario::{Included, Overrides, Scenario, ScenarioError, Store};
+
+/// The latest format.
+const FORMAT: u32 = 2;
 
 /// A valid table.
 #[derive(Debug)]
@@ -29,20 +35,14 @@ pub(crate) struct Row {
     pub(crate) versions: Option<Versions>,
     /// The built-in scenarios that the store admits.
     pub(crate) scenarios: Vec<(&'static Included, Scenario)>,
-    exceptions: Vec<Exception>,
-}
-
-/// The verdicts of which a cell has to give one.
-#[derive(Debug)]
-pub(crate) struct Expectation<'a> {
-    verdicts: Vec<Pattern>,
-    /// Empty for a cell that the table does not list.
-    pub(crate) reasons: Vec<&'a str>,
+    format: u32,
+    entries: Vec<Entry>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenTable {
+    format: Option<Spanned<u32>>,
     seed: Option<u64>,
     stores: Spanned<Vec<WrittenRow>>,
 }
@@ -56,7 +56,28 @@ struct WrittenRow {
     with: BTreeMap<String, String>,
     versions: Option<Spanned<String>>,
     #[serde(default)]
+    refuse: Vec<WrittenRefusal>,
+    #[serde(default)]
+    known_bugs: Vec<WrittenBug>,
+    #[serde(default)]
     except: Vec<WrittenException>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenRefusal {
+    scenarios: Vec<Spanned<String>>,
+    versions: Option<Spanned<String>>,
+    reason: Spanned<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenBug {
+    finding: Spanned<String>,
+    scenarios: Vec<Spanned<String>>,
+    versions: Option<Spanned<String>>,
+    explains: Vec<Spanned<String>>,
 }
 
 #[derive(Deserialize)]
@@ -68,13 +89,21 @@ struct WrittenException {
     reason: Spanned<String>,
 }
 
-/// Cells that need not pass.
+/// What the table says about some cells of a store.
 #[derive(Debug)]
-struct Exception {
+struct Entry {
     scenarios: Vec<&'static str>,
     versions: Option<Versions>,
-    verdicts: Vec<Pattern>,
-    reason: String,
+    says: Says,
+}
+
+#[derive(Debug)]
+enum Says {
+    /// With the reason.
+    Refused(String),
+    Bug(KnownBug),
+    /// With the reason.
+    Verdicts(Vec<Pattern>, String),
 }
 
 impl Table {
@@ -92,7 +121,15 @@ impl Table {
 
     /// The paths of store files start at `directory`.
     pub(super) fn parse(text: &str, directory: &Path) -> Result<Table, Vec<Problem>> {
-        let WrittenTable { seed, stores } = parse_yaml(text).map_err(|problem| vec![problem])?;
+        let WrittenTable { format, seed, stores } = parse_yaml(text).map_err(|problem| vec![problem])?;
+        if let Some(other) = format.filter(|format| !(1..=FORMAT).contains(&format.value)) {
+            let message = format!(
+                "this version of `chaos` reads the formats 1 and {FORMAT}, and not {}",
+                other.value
+            );
+            return Err(vec![Problem::error(other.location(), message)]);
+        }
+        let format = format.map_or(1, |format| format.value);
         let (mut rows, mut problems) = (Vec::new(), Vec::new());
         if stores.is_empty() {
             problems.push(
@@ -101,7 +138,7 @@ impl Table {
             );
         }
         for written in stores.value {
-            match Row::new(written, directory, &rows) {
+            match Row::new(written, format, directory, &rows) {
                 Ok(row) => rows.push(row),
                 Err(problem) => problems.push(problem),
             }
@@ -115,21 +152,30 @@ impl Table {
 }
 
 impl Row {
-    /// What the table expects of a scenario with this version of the store. The verdicts of all entries for it are alternatives.
+    /// What the table expects of a scenario with this version of the store.
     pub(crate) fn expectation(&self, scenario: &str, version: Option<&str>) -> Expectation<'_> {
         let is_installed = |versions: &Versions| version.is_some_and(|version| versions.contains(version));
-        let entries = self.exceptions.iter().filter(|entry| {
+        let entries = self.entries.iter().filter(|entry| {
             entry.scenarios.contains(&scenario) && entry.versions.as_ref().is_none_or(is_installed)
         });
-        let mut verdicts: Vec<Pattern> = entries.clone().flat_map(|entry| entry.verdicts.clone()).collect();
-        if verdicts.is_empty() {
-            verdicts.push(Pattern::pass());
+        let mut expected = Expectation::default();
+        for entry in entries {
+            match &entry.says {
+                Says::Refused(reason) => expected.refusal = Some(reason),
+                Says::Bug(bug) => expected.bugs.push(bug),
+                Says::Verdicts(verdicts, reason) => {
+                    expected.verdicts.extend(verdicts.iter().cloned());
+                    expected.reasons.push(reason);
+                }
+            }
         }
-        let reasons = entries.map(|entry| entry.reason.as_str()).collect();
-        Expectation { verdicts, reasons }
+        if self.format == 1 && expected.verdicts.is_empty() {
+            expected.verdicts.push(Pattern::pass());
+        }
+        expected
     }
 
-    fn new(written: WrittenRow, directory: &Path, others: &[Row]) -> Result<Row, Problem> {
+    fn new(written: WrittenRow, format: u32, directory: &Path, others: &[Row]) -> Result<Row, Problem> {
         let wrong = |message: String| Problem::error(written.target.location(), message);
         let store = Store::named(&written.target).map_err(wrong)?;
         let store = store
@@ -143,27 +189,59 @@ impl Row {
         if let Some(error) = store.settings_error(&written.with) {
             return Err(wrong(error));
         }
+        if format == 1 && !(written.refuse.is_empty() && written.known_bugs.is_empty()) {
+            let problem = wrong("`refuse` and `known_bugs` belong to format 2".to_owned());
+            return Err(problem.note("write `format: 2` beside `stores`"));
+        }
+        if format > 1 && !written.except.is_empty() {
+            let problem = wrong("`except` belongs to format 1".to_owned());
+            return Err(
+                problem.note("list its cells under `refuse` or `known_bugs`, unless they give exit code 0")
+            );
+        }
         let mut row = Row {
             scenarios: admitted(&store, &written.with).map_err(wrong)?,
             versions: written.versions.as_ref().map(parsed).transpose()?,
             settings: written.with,
-            exceptions: Vec::new(),
+            format,
+            entries: Vec::new(),
             name,
             store,
         };
-        row.exceptions = written
-            .except
-            .iter()
-            .map(|entry| row.exception(entry))
-            .collect::<Result<_, _>>()?;
+        for one in &written.refuse {
+            let says = Says::Refused(one.reason.trim().to_owned());
+            row.add(&one.scenarios, one.versions.as_ref(), &one.reason, says)?;
+        }
+        for one in &written.known_bugs {
+            row.add(
+                &one.scenarios,
+                one.versions.as_ref(),
+                &one.finding,
+                Says::Bug(known_bug(one)?),
+            )?;
+        }
+        for one in &written.except {
+            if one.verdicts.is_empty() {
+                return Err(Problem::error(one.reason.location(), "an entry needs a verdict"));
+            }
+            let verdicts = one.verdicts.iter().map(parsed).collect::<Result<_, _>>()?;
+            let says = Says::Verdicts(verdicts, one.reason.trim().to_owned());
+            row.add(&one.scenarios, one.versions.as_ref(), &one.reason, says)?;
+        }
         Ok(row)
     }
 
-    fn exception(&self, written: &WrittenException) -> Result<Exception, Problem> {
-        let reason = written.reason.trim().to_owned();
-        if reason.is_empty() || written.scenarios.is_empty() || written.verdicts.is_empty() {
-            let message = "an entry needs a scenario, a verdict and a reason";
-            return Err(Problem::error(written.reason.location(), message));
+    /// Adds an entry. `why` is its reason, or its finding.
+    fn add(
+        &mut self,
+        scenarios: &[Spanned<String>],
+        versions: Option<&Spanned<String>>,
+        why: &Spanned<String>,
+        says: Says,
+    ) -> Result<(), Problem> {
+        if why.trim().is_empty() || scenarios.is_empty() {
+            let message = "an entry needs a scenario, and a reason or a finding";
+            return Err(Problem::error(why.location(), message));
         }
         let scenario = |name: &Spanned<String>| {
             let names = || self.scenarios.iter().map(|(included, _)| included.name);
@@ -175,13 +253,27 @@ impl Row {
                 })
             })
         };
-        Ok(Exception {
-            scenarios: written.scenarios.iter().map(scenario).collect::<Result<_, _>>()?,
-            versions: written.versions.as_ref().map(parsed).transpose()?,
-            verdicts: written.verdicts.iter().map(parsed).collect::<Result<_, _>>()?,
-            reason,
-        })
+        let entry = Entry {
+            scenarios: scenarios.iter().map(scenario).collect::<Result<_, _>>()?,
+            versions: versions.map(parsed).transpose()?,
+            says,
+        };
+        self.entries.push(entry);
+        Ok(())
     }
+}
+
+fn known_bug(written: &WrittenBug) -> Result<KnownBug, Problem> {
+    let wrong = written.explains.iter().find(|term| !is_accusation(term));
+    if wrong.is_some() || written.explains.is_empty() {
+        let message = "`explains` takes accusations, such as `linearizable=violation`, `catches_up=liveness` and `forbidden(stale-reads)`";
+        let problem = Problem::error(wrong.unwrap_or(&written.finding).location(), message);
+        return Err(problem.note("copy them from the line of the cell"));
+    }
+    Ok(KnownBug {
+        finding: written.finding.trim().to_owned(),
+        explains: written.explains.iter().map(|term| term.value.clone()).collect(),
+    })
 }
 
 fn parsed<T: std::str::FromStr<Err = String>>(text: &Spanned<String>) -> Result<T, Problem> {
@@ -220,19 +312,6 @@ fn admitted(
     Ok(scenarios)
 }
 
-impl Expectation<'_> {
-    pub(crate) fn matches(&self, seen: &Signature) -> bool {
-        self.verdicts.iter().any(|pattern| pattern.matches(seen))
-    }
-}
-
-impl fmt::Display for Expectation<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let verdicts: Vec<String> = self.verdicts.iter().map(Pattern::to_string).collect();
-        f.write_str(&verdicts.join(", or "))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -263,6 +342,68 @@ mod tests {
             .iter()
             .map(|(_, scenario)| scenario.cluster.nodes.value);
         assert_eq!(sizes.max(), Some(3));
+        let findings = std::fs::read_to_string(package.join("docs/findings.md")).unwrap();
+        for entry in table.rows.iter().flat_map(|row| &row.entries) {
+            if let Says::Bug(KnownBug { finding, .. }) = &entry.says {
+                let names = [format!("`{finding}`"), format!("/{finding}.md")];
+                assert!(
+                    names.iter().any(|name| findings.contains(name)),
+                    "{finding} is not described"
+                );
+            }
+        }
+    }
+
+    fn with_row(fields: &str) -> Result<Table, Vec<Problem>> {
+        Table::parse(
+            &format!("format: 2\nstores: [{{ target: etcd, {fields} }}]"),
+            Path::new(""),
+        )
+    }
+
+    #[test]
+    fn a_cell_has_to_give_exit_code_0_or_only_the_accusations_of_a_known_bug() {
+        let table = with_row(
+            "known_bugs: [{ finding: old-reads, scenarios: [alone], explains: [linearizable=violation, forbidden(stale-reads)] }]",
+        )
+        .unwrap();
+        for (verdict, is_accepted, is_known) in [
+            ("pass", true, false),
+            (
+                "allowed-anomaly allowed(lost-writes) lost_writes=not-promised",
+                true,
+                false,
+            ),
+            ("inconclusive traffic=inconclusive", false, false),
+            ("error", false, false),
+            (
+                "violation forbidden(stale-reads) linearizable=violation traffic=inconclusive",
+                true,
+                true,
+            ),
+            (
+                "violation forbidden(lost-writes) linearizable=violation",
+                false,
+                false,
+            ),
+            (
+                "violation forbidden(stale-reads) linearizable=violation converges=liveness",
+                false,
+                false,
+            ),
+        ] {
+            let words: Vec<&str> = verdict.split(' ').collect();
+            let seen = serde_json::json!({ "outcome": words[0], "terms": words[1..] });
+            let seen = serde_json::from_value(seen).unwrap();
+            let [listed, other] = ["alone", "leader-kill"].map(|name| table.rows[0].expectation(name, None));
+            assert_eq!(listed.accepts(&seen), is_accepted, "{verdict}");
+            assert_eq!(
+                listed.known_bug(&seen),
+                is_known.then_some("old-reads"),
+                "{verdict}"
+            );
+            assert_eq!(other.accepts(&seen), is_accepted && !is_known, "{verdict}");
+        }
     }
 
     fn with_entry(entry: &str) -> Result<Table, Vec<Problem>> {
@@ -310,6 +451,21 @@ mod tests {
                 "admits no",
             ),
             (stores(""), "no store"),
+            (Table::parse("format: 3\nstores: []", Path::new("")), "and not 3"),
+            (
+                stores("{ target: etcd, refuse: [{ scenarios: [alone], reason: a }] }"),
+                "belong to format 2",
+            ),
+            (
+                with_row("except: [{ scenarios: [alone], verdicts: [pass], reason: a }]"),
+                "belongs to format 1",
+            ),
+            (
+                with_row(
+                    "known_bugs: [{ finding: a, scenarios: [alone], explains: [traffic=inconclusive] }]",
+                ),
+                "takes accusations",
+            ),
             (stores("{ target: raft }, { target: raft }"), "cannot be called"),
             (stores("{ target: raft, name: ../up }"), "cannot be called"),
             (

@@ -64,16 +64,23 @@ pub(crate) const INCLUDED: &[Included] = included! {
     "waves-of-crashes",
 };
 
-/// The scenario of the gallery that is for any store with transactions. The reference store has none, so it is not among [`INCLUDED`].
-pub(crate) const TRANSACTIONS: &Included = &Included {
-    name: "transactions",
-    text: include_str!("../../../gallery/transactions.yaml"),
-};
+/// The scenarios of the gallery that are for any store with their workload. The reference store has neither, so they are not among
+/// [`INCLUDED`].
+pub(crate) const OF_WORKLOADS: &[Included] = &[
+    Included {
+        name: "transactions",
+        text: include_str!("../../../gallery/transactions.yaml"),
+    },
+    Included {
+        name: "locks",
+        text: include_str!("../../../gallery/locks.yaml"),
+    },
+];
 
 impl Included {
     /// The scenarios of the controls.
     pub(crate) fn controls() -> impl Iterator<Item = &'static Included> + Clone {
-        INCLUDED.iter().chain([TRANSACTIONS])
+        INCLUDED.iter().chain(OF_WORKLOADS)
     }
 
     /// The built-in scenario with this name.

@@ -94,7 +94,7 @@ pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;
 pub(crate) use groups::{At, Group};
-pub(crate) use included::{INCLUDED, Included, TRANSACTIONS};
+pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS};
 pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
 pub(crate) use locks::Locks;

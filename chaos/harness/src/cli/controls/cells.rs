@@ -75,7 +75,7 @@ impl PartArgs {
             });
             cells = cells
                 .into_iter()
-                .filter(|cell| cell.refusal().is_none())
+                .filter(|cell| cell.expected.refusal.is_none() && cell.refusal().is_none())
                 .take(size as usize)
                 .collect();
         }

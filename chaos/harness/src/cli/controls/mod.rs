@@ -42,7 +42,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct ControlArgs {
-    /// The stores, their settings, and the verdicts that are not a pass.
+    /// The stores, their settings, the cells that are refused, and the known bugs.
     #[arg(long, value_name = "FILE", default_value = "chaos/controls.yaml")]
     table: PathBuf,
 
@@ -182,6 +182,10 @@ impl Controls<'_> {
 
     /// Runs a cell if that is due, and reports it.
     async fn visit(&self, cell: &Cell<'_>, slot: &mut Slot<'_>) -> Result<(), Box<dyn Error>> {
+        if let Some(why) = cell.expected.refusal {
+            self.report().add_refused(cell, why);
+            return Ok(());
+        }
         let folder = cell.folder(&self.arguments.out);
         let mut results = Results::read(&folder)?;
         let starts = !self.is_over() && self.is_due(cell, &results);
@@ -220,7 +224,7 @@ impl Controls<'_> {
         let is_left = new_run.is_none() && self.is_due(cell, &results);
         match results.deciding(&cell.inputs, &cell.expected) {
             // A kept match does not stand in for a run that was asked for.
-            Some(run) if !is_left || !cell.expected.matches(&run.verdict) => {
+            Some(run) if !is_left || !cell.expected.accepts(&run.verdict) => {
                 self.report().add(cell, &results, run, &origin)
             }
             _ => self.report().left += 1,
@@ -233,7 +237,7 @@ impl Controls<'_> {
             .deciding(&cell.inputs, &cell.expected)
             .is_none_or(|run| match self.arguments.again {
                 None => false,
-                Some(Again::Mismatches) => !cell.expected.matches(&run.verdict) || is_undecided(results, run),
+                Some(Again::Mismatches) => !cell.expected.accepts(&run.verdict) || is_undecided(results, run),
                 Some(Again::OtherBuilds) => run.build != self.build,
                 Some(Again::All) => true,
             })
@@ -272,7 +276,7 @@ impl Controls<'_> {
             anomalies: finished.folder.read_anomalies()?,
         };
         let verdict = Signature::of(&judgement.verdict, &judgement.anomalies);
-        let doubt = Doubt::of(&finished).filter(|_| !cell.expected.matches(&verdict));
+        let doubt = Doubt::of(&finished).filter(|_| !cell.expected.accepts(&verdict));
         let run = CellRun {
             is_unconfirmed: doubt.is_some(),
             was_late: doubt == Some(Doubt::MissedDeadline),
@@ -296,7 +300,7 @@ impl Controls<'_> {
             );
         }
         match (
-            cell.expected.matches(&run.verdict),
+            cell.expected.accepts(&run.verdict),
             run.verdict.is_pass() && packed.is_ok(),
         ) {
             (true, true) => std::fs::remove_dir_all(&options.folder)?,

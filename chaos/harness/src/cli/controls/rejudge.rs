@@ -55,13 +55,16 @@ impl Tally {
     fn add_cell(&mut self, cell: &mut Cell<'_>, mut results: Results, folder: &Path) {
         results.runs.retain_mut(|run| self.judge(cell, run, folder));
         cell.set_version(results.runs.last().and_then(|run| run.inputs.version.clone()));
+        if cell.expected.refusal.is_some() {
+            return;
+        }
         let deciding = results.deciding(&cell.inputs, &cell.expected);
         if deciding.is_none() && !results.runs.is_empty() {
             self.uncompared += 1;
             let why = "not held to the table, since no run decides it with the present store file, settings and seed";
             print_stdout(format!("not run   {}", line(cell, why)));
         }
-        if let Some(run) = deciding.filter(|run| !cell.expected.matches(&run.verdict)) {
+        if let Some(run) = deciding.filter(|run| !cell.expected.accepts(&run.verdict)) {
             self.mismatched += 1;
             let line = line(cell, format!("{}  [run {}]", run.verdict, run.number));
             print_stdout(format!("MISMATCH  {line}  expected: {}\n", cell.expected));

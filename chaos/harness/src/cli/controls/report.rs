@@ -18,6 +18,10 @@ pub(super) struct Report {
     after_mismatch: usize,
     of_other_builds: usize,
     mismatches: Vec<String>,
+    /// The cells that have shown a known bug, each with its finding.
+    known_bugs: Vec<String>,
+    /// Cells that the table refuses.
+    refused: usize,
     /// Cells that match, but have missed a deadline beside other clusters.
     undecided: usize,
     not_run: usize,
@@ -41,6 +45,11 @@ impl Report {
         print_stdout(format!("not run   {}", line(cell, why)));
     }
 
+    pub(super) fn add_refused(&mut self, cell: &Cell<'_>, why: &str) {
+        self.refused += 1;
+        print_stdout(format!("refused   {}", line(cell, why)));
+    }
+
     pub(super) fn add_error(&mut self, cell: &Cell<'_>, why: &str) {
         self.has_error = true;
         self.add_not_run(cell, why);
@@ -53,11 +62,15 @@ impl Report {
         deciding: &CellRun,
         origin: &Origin<'_>,
     ) {
-        let is_match = |run: &CellRun| cell.expected.matches(&run.verdict);
+        let is_match = |run: &CellRun| cell.expected.accepts(&run.verdict);
         let has_mismatched = !results.runs.iter().all(is_match);
         let line = line(cell, describe(cell, deciding, origin));
         self.of_other_builds += usize::from(deciding.build != origin.build);
-        let mut text = if is_match(deciding) && super::is_undecided(results, deciding) {
+        let mut text = if let Some(finding) = cell.expected.known_bug(&deciding.verdict) {
+            self.known_bugs
+                .push(format!("{}/{} ({finding})", cell.row.name, cell.included.name));
+            format!("known bug {line}  finding:  {finding}\n")
+        } else if is_match(deciding) && super::is_undecided(results, deciding) {
             self.undecided += 1;
             format!("undecided {line}")
         } else if is_match(deciding) {
@@ -91,7 +104,10 @@ impl Report {
     /// Prints the summary, and returns the outcome that has the exit code of the command.
     pub(super) fn finish(&self, out: &Path) -> Outcome {
         let (mismatches, not_run) = (self.mismatches.len(), self.not_run + self.left);
-        let cells = count(self.matches + mismatches + not_run + self.undecided, "cell");
+        let cells = count(
+            self.matches + mismatches + not_run + self.undecided + self.known_bugs.len() + self.refused,
+            "cell",
+        );
         let mut text = format!(
             "{cells}: {} matched, {mismatches} mismatched, {not_run} not run\n",
             self.matches
@@ -101,6 +117,11 @@ impl Report {
                 mismatches,
                 format!("mismatched: {}", self.mismatches.join(" ")).as_str(),
             ),
+            (
+                self.known_bugs.len(),
+                format!("showed a known bug: {}", self.known_bugs.join(" ")).as_str(),
+            ),
+            (self.refused, "refused by the table"),
             (
                 self.undecided,
                 "undecided: a deadline was missed beside other clusters, but not alone; `--again mismatches` runs them",
