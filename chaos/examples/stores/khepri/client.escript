@@ -30,15 +30,16 @@ execute(#{~"nodes" := Nodes, ~"timeout_ms" := Timeout, ~"with" := #{~"reads" := 
     Call = fun(Function, Arguments, Options) ->
         erpc:call(Node, khepri, Function, [khepri | Arguments] ++ [Options#{timeout => Timeout}], Deadline)
     end,
+    Write = fun(Function, Arguments) -> erpc:call(Node, once, write, [Function, Arguments, Timeout], Deadline) end,
     answer(F, case F of
         ~"read" when Reads == ~"barrier" ->
             ok = Call(put, [[barrier], 0], #{reply_from => local}),
             Call(get_or, [[Key], null], #{favor => low_latency});
         ~"read" -> Call(get_or, [[Key], null], #{favor => binary_to_atom(Reads)});
-        ~"write" -> Call(put, [[Key], Value], #{});
-        ~"cas" -> Call(compare_and_swap, [[Key], Expected, Value], #{});
-        ~"create" -> Call(create, [[Key], Value], #{});
-        ~"delete" -> Call(delete, [[Key]], #{});
+        ~"write" -> Write(put, [[Key], Value]);
+        ~"cas" -> Write(compare_and_swap, [[Key], Expected, Value]);
+        ~"create" -> Write(create, [[Key], Value]);
+        ~"delete" -> Write(delete, [[Key]]);
         ~"status" -> erpc:call(Node, ets, lookup_element, [ra_state, khepri, 2], Timeout)
     end).
 

@@ -12,10 +12,26 @@ node:
   # After repeated errors, the supervisor of Ra gives up, and this script runs on without it.
   on_disk_error: needs-restart
   files:
+    # Khepri repeats a command whose connection breaks, and drops the duplicate only of a transaction. It needs the compiled code of that.
+    once.erl: |
+      -module(once).
+      -export([write/3]).
+      write(Function, Arguments, Timeout) ->
+          Write = fun() -> execute(Function, Arguments) end,
+          case khepri:transaction(khepri, Write, rw, #{timeout => Timeout}) of
+              {ok, Result} -> Result;
+              Error -> Error
+          end.
+      execute(put, [Path, Value]) -> khepri_tx:put(Path, Value);
+      execute(compare_and_swap, [Path, Expected, Value]) -> khepri_tx:compare_and_swap(Path, Expected, Value);
+      execute(create, [Path, Value]) -> khepri_tx:create(Path, Value);
+      execute(delete, [Path]) -> khepri_tx:delete(Path).
     node.escript: |
       #!/usr/bin/env escript
       %%! +S 2 +sbwt none +sbwtdcpu none +sbwtdio none -setcookie {token} -kernel net_ticktime 8 prevent_overlapping_partitions false
       main(Seeds) ->
+          {ok, once} = compile:file("{folder}/once.erl", [{outdir, "{folder}"}]),
+          code:add_patha("{folder}"),
           {ok, Host} = inet:parse_address("{host}"),
           application:set_env([{kernel, [{inet_dist_use_interface, Host}, {inet_dist_listen_min, {dist.port}}]}]),
           os:cmd("epmd -daemon; until epmd -names; do sleep 0.05; done"),
