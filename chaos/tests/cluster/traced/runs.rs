@@ -2,10 +2,11 @@
 
 use std::process::{Command, Output};
 
+use reports::record::CheckStatus;
 use tracer::{Request, Tracer};
 
 use super::DISKS;
-use crate::runs::{Scratch, faults, printed};
+use crate::runs::{Scratch, faults, printed, without_deadlines};
 
 pub(crate) const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/log.yaml");
 
@@ -75,6 +76,44 @@ fn a_sound_store_survives_every_fault() {
         &scratch.run(&scratch.write(&with_every_fault()), &["--target", STORE]),
     );
     scratch.wait_until_gone();
+}
+
+#[test]
+fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
+    let locker = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks");
+    for (before, status, said) in [
+        (
+            "cd \"$0\"; echo >f; sync f .",
+            CheckStatus::Pass,
+            "no unsynced data",
+        ),
+        (
+            "cd \"$1\"; echo >f; sync f .",
+            CheckStatus::Inconclusive,
+            "cannot see all writes",
+        ),
+        ("true", CheckStatus::Inconclusive, "has written nothing"),
+    ] {
+        let scratch = Scratch::new();
+        // The node touches its disk only when it starts, so the cut cannot fall before a sync.
+        let script = format!("{before}; exec python3 \"$2\" $3 none");
+        let command =
+            format!("[sh, -c, '{script}', '{{data}}', '{{folder}}', '{locker}/locker.py', '{{api.port}}']");
+        let store = format!(
+            "name: idle\nports: [api]\nnode: {{ command: {command}, network: host }}\n\
+             client: {{ command: [python3, -B, '{locker}/locker_client.py'] }}\n\
+             guarantees: [{{ allows: [lost-writes], after: restart, source: locker.py }}]\n"
+        );
+        std::fs::write(scratch.folder.path().join("idle.yaml"), store).unwrap();
+        let scenario = scratch.write(&without_deadlines(
+            "name: idle\nduration: 3s\ncluster: { nodes: 1, target: idle.yaml }\nworkload: { mix: { put: 1 }, rate: 80/s }\n\
+             faults: [power-loss: { target: n1, at: 500ms, for: 50ms }]\n",
+        ));
+        let output = scratch.run(&scenario, &[]);
+        assert_eq!(scratch.status_of("faults_effective"), status, "{output:?}");
+        let evidence = format!("{:?}", faults(&scratch));
+        assert!(evidence.contains(said), "{evidence}");
+    }
 }
 
 #[test]
