@@ -103,11 +103,15 @@ struct Client {
 impl Client {
     async fn compete(mut self, locks: Locks, mut rng: ChaCha8Rng) {
         // A fixed share instead of chance, beginning with the first grant, so that a short run tests expiry too.
-        let (mut abandon_percent, mut abandoned) = (99, 0);
+        let (mut abandon_percent, mut abandoned) = (99, 0_u32);
         let mut stalled = VecDeque::<(Nanos, String, String)>::new();
         for attempt in 1_u64.. {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
-            if let Some((_, name, owner)) = stalled.pop_front_if(|(until, ..)| *until <= self.clock.now()) {
+            if stalled
+                .front()
+                .is_some_and(|(until, ..)| *until <= self.clock.now())
+                && let Some((_, name, owner)) = stalled.pop_front()
+            {
                 self.release(&name, &owner).await;
             }
             if rng.random_bool(ROAMING) {
@@ -126,7 +130,7 @@ impl Client {
                 continue;
             }
             abandoned += 1;
-            if (abandoned + self.number) % 2 == 0 {
+            if (abandoned + self.number).is_multiple_of(2) {
                 let stall = (ttl as f64 * STALL_TTLS) as Nanos;
                 stalled.push_back((self.clock.now().saturating_add(stall), name, owner));
             }

@@ -224,6 +224,8 @@ fn a_refusal_needs_an_owner_that_may_still_hold_the_lock() {
             ("1 grant-8s a; 10 held a", Pass),
             ("1 grant a; 1.1 release a; 4 held a", Liveness),
             ("1 grant a; 1.1 release? a; 4 held a", Pass),
+            ("1 grant a; 3.9 held a; 4 release a", Pass),
+            ("1 grant a; 5.5 held a; 6 release a", Liveness),
             ("1 grant a; 9 held ? +1; 9.5 grant b", Pass),
             ("1 unknown a; 30 held a; 33 held a", Pass),
             ("1 unknown a; 30 held a; 35 held a", Liveness),
