@@ -200,7 +200,7 @@ impl Row {
             );
         }
         let mut row = Row {
-            scenarios: admitted(&store, &written.with).map_err(wrong)?,
+            scenarios: admitted(&store, &written.with, format).map_err(wrong)?,
             versions: written.versions.as_ref().map(parsed).transpose()?,
             settings: written.with,
             format,
@@ -285,6 +285,7 @@ fn parsed<T: std::str::FromStr<Err = String>>(text: &Spanned<String>) -> Result<
 fn admitted(
     store: &Store,
     settings: &BTreeMap<String, String>,
+    format: u32,
 ) -> Result<Vec<(&'static Included, Scenario)>, String> {
     let pairs: Vec<(String, String)> = settings.clone().into_iter().collect();
     let overrides = Overrides {
@@ -297,7 +298,8 @@ fn admitted(
         error.lack().is_some() || included.load(None).ok().and_then(size_error).is_some()
     };
     let mut scenarios = Vec::new();
-    for included in Included::controls() {
+    // A table of format 1 could not list the verdicts of `locks`, which is newer.
+    for included in Included::controls().filter(|included| format > 1 || included.name != "locks") {
         match Scenario::parse_with(Path::new(included.name), included.text, overrides) {
             Ok(scenario) => scenarios.push((included, scenario)),
             Err(error) if is_misfit(included, &error) => {}
@@ -411,6 +413,15 @@ mod tests {
             &format!("stores: [{{ target: etcd, except: [{{ {entry} }}] }}]"),
             Path::new(""),
         )
+    }
+
+    #[test]
+    fn a_table_of_format_1_has_no_cells_of_locks() {
+        let has_locks = |table: Table| table.rows[0].scenarios.iter().any(|(one, _)| one.name == "locks");
+        assert!(has_locks(with_row("name: a").unwrap()));
+        assert!(!has_locks(
+            with_entry("scenarios: [alone], verdicts: [pass], reason: a").unwrap()
+        ));
     }
 
     #[test]
