@@ -177,7 +177,8 @@ impl Disk {
         };
         if let Some((operation, [name, _])) = what.operation() {
             self.census.add(operation, name);
-            self.has_written |= name.is_relative() && matches!(operation, crate::Operation::Write | crate::Operation::Sync);
+            self.has_written |=
+                name.is_relative() && matches!(operation, crate::Operation::Write | crate::Operation::Sync);
         }
         let delays = self.delays(&what);
         if delays.is_empty() && !self.is_blocked() {
