@@ -80,6 +80,8 @@ stores:
       - *forgets
       - scenarios: [disk-errors, disk-full, power-loss-all, power-loss-torn]
         reason: It writes its log with Linux AIO, which the tracer can neither undo nor fail as a disk would.
+      - scenarios: [bit-flip, misdirected-write]
+        reason: &fails-later It makes no promise about damaged files. A node may start on them and fail later, when they cannot be restored.
     known_bugs:
       - finding: dqlite-demo-start
         scenarios: [deposed-leaders]
@@ -87,7 +89,9 @@ stores:
 
   - target: examples/stores/etcd-http/etcd-http.yaml
     with: { serializable: false }
-    refuse: [*forgets]
+    refuse:
+      - *forgets
+      - &misdirected { scenarios: [misdirected-write], reason: *fails-later }
 
   - target: examples/stores/maelstrom/maelstrom.yaml
 
@@ -120,8 +124,9 @@ stores:
       - *forgets
       - scenarios: [disk-errors, disk-stall, slow-disk]
         reason: These faults hit syncs, and the store makes none.
-      - scenarios: [power-loss-all, power-loss-torn]
-        reason: It never syncs its journal, and makes no promise about a power loss.
+      - scenarios: [power-loss-torn]
+        reason: It makes no promise about a power loss, and a node does not start on a torn journal.
+      - *misdirected
 
   - target: examples/stores/tarantool/tarantool.yaml
     with: { masters: one, wal_mode: fsync }

@@ -222,6 +222,16 @@ etcd/removed-member.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['allowed after its removal']
 
+# The holders of locks renew their leases, and keep them beyond the first TTL.
+etcd/renewals.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, one_leader_per_term, monotonic, same_state, converges,
+      no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again,
+      mutual_exclusion, fencing_tokens, lock_expiry]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+  says: ['15 renewals']
+
 # A follower returns on an old copy, notices that, and exits. Raft does not promise to survive it.
 etcd/restored-follower.tar.gz:
   exit_code: 4
@@ -553,7 +563,7 @@ postgres/write-skew.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit]
   anomalies: [[isolation, 9]]
 
-# WRONG, should be 0, as an allowed anomaly. The loss after a power cut is the finding, but the store never promised to survive one.
+# Writes are lost in a power cut, and the store file of this run has no `guarantees`. Today's example allows that loss.
 pysyncobj/unsynced-journal.tar.gz:
   exit_code: 1
   checks:

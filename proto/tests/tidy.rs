@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod layers;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -405,70 +407,6 @@ fn the_checker_builds_at_most_26_crates() {
     );
 }
 
-/// Modules that import each other, directly or through others, are one: nobody can read, test or replace any of them alone.
-#[test]
-fn top_modules_have_no_cycle_of_imports() {
-    let mut imports = BTreeSet::new();
-    for path in files("rs") {
-        let Some((package, within)) = path.to_str().unwrap().split_once("/src/") else {
-            continue;
-        };
-        let top = within.split(['/', '.']).next().unwrap();
-        let root = read(Path::new(package).join("src/lib.rs"));
-        // Tests may look at everything, and so may the earlier names, which modules only re-export.
-        if top == "compat"
-            || root.contains(&format!("#[cfg(test)]\nmod {top};"))
-            || within
-                .split('/')
-                .any(|part| ["tests", "tests.rs"].contains(&part))
-        {
-            continue;
-        }
-        for imported in imported(&without_tests(&read(&path))) {
-            imports.insert((format!("{package}::{top}"), format!("{package}::{imported}")));
-        }
-    }
-    assert!(imports.len() > 100, "imports are not found: {imports:?}");
-    assert!(
-        imports
-            .iter()
-            .any(|(from, _)| from.starts_with("chaos/checker::"))
-    );
-    let found = in_cycles(imports);
-    assert!(
-        found.is_empty(),
-        "{found:?}: put what they need into a module below them"
-    );
-}
-
-#[test]
-fn a_cycle_of_three_modules_is_found() {
-    let imports = [
-        ("main", "a"),
-        ("a", "b"),
-        ("b", "c"),
-        ("c", "a"),
-        ("c", "leaf"),
-        ("d", "d"),
-    ];
-    let imports = imports.map(|(from, to)| (from.to_owned(), to.to_owned()));
-    let found = in_cycles(imports.clone().into());
-    assert_eq!(found, imports[1..4].iter().cloned().collect());
-}
-
-/// What remains of the imports without modules that import nothing, or that nothing imports.
-fn in_cycles(mut imports: BTreeSet<(String, String)>) -> BTreeSet<(String, String)> {
-    imports.retain(|(from, to)| from != to);
-    loop {
-        let (importing, imported): (BTreeSet<String>, BTreeSet<String>) = imports.iter().cloned().unzip();
-        let before = imports.len();
-        imports.retain(|(from, to)| imported.contains(from) && importing.contains(to));
-        if imports.len() == before {
-            return imports;
-        }
-    }
-}
-
 /// A source file without comments and without the tests at its end.
 fn without_tests(text: &str) -> String {
     let mut code = String::new();
@@ -486,90 +424,4 @@ fn without_tests(text: &str) -> String {
         code.push('\n');
     }
     code
-}
-
-/// The modules that a text names from the root of its crate on.
-fn imported(code: &str) -> BTreeSet<String> {
-    let name = |text: &str| -> String {
-        let letters = text.trim_start().chars();
-        letters.take_while(|c| c.is_alphanumeric() || *c == '_').collect()
-    };
-    let mut found = BTreeSet::new();
-    for rest in code.split("crate::").skip(1) {
-        let Some(list) = rest.strip_prefix('{') else {
-            found.insert(name(rest));
-            continue;
-        };
-        let mut depth = 0;
-        found.insert(name(list));
-        for (at, letter) in list.char_indices() {
-            match letter {
-                '{' => depth += 1,
-                '}' if depth == 0 => break,
-                '}' => depth -= 1,
-                ',' if depth == 0 => {
-                    found.insert(name(&list[at + 1..]));
-                }
-                _ => {}
-            }
-        }
-    }
-    found
-}
-
-/// A new kind of fault or of store is one file, and its names in the lists of its directory: nothing else in the suite knows which there
-/// are.
-#[test]
-fn faults_and_stores_are_known_to_their_own_folder_only() {
-    // What a scenario is for that names no store. `Store::File` stands for all others.
-    let usual = "Store::Raft";
-    for (folder, list) in [
-        ("chaos/harness/src/fault", "Fault::"),
-        ("chaos/harness/src/store", "Store::"),
-    ] {
-        let kinds = files("rs").into_iter().filter(|path| path.starts_with(folder));
-        assert!(kinds.count() > 1, "{folder} is elsewhere now");
-        for path in files("rs") {
-            if path.starts_with(folder) || !path.starts_with("chaos/harness/src") {
-                continue;
-            }
-            let code = without_tests(&read(&path))
-                .replace(usual, "")
-                .replace("Store::File", "");
-            let named = code.split(list).skip(1);
-            let named = named.filter(|rest| rest.starts_with(|letter: char| letter.is_ascii_uppercase()));
-            let named: Vec<&str> = named
-                .map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next().unwrap())
-                .collect();
-            assert!(named.is_empty(), "{} knows {named:?}", path.display());
-        }
-    }
-}
-
-/// A copy of a built-in store's file is judged like the original.
-#[test]
-fn no_verdict_depends_on_who_wrote_the_store_file() {
-    for folder in ["analysis", "fault", "runner/drive", "testbed", "verdict"] {
-        let folder = Path::new("chaos/harness/src").join(folder);
-        assert!(
-            root().join(&folder).is_dir(),
-            "{} is elsewhere now",
-            folder.display()
-        );
-        for path in files("rs").into_iter().filter(|path| path.starts_with(&folder)) {
-            let code = without_tests(&read(&path));
-            let asks = ["user_file", "is_built_in", "builtin::has"]
-                .iter()
-                .any(|way| code.contains(way));
-            assert!(!asks, "{}: decide by a field of the store file", path.display());
-        }
-    }
-}
-
-#[test]
-fn imports_are_found_however_they_are_written() {
-    let code = "use crate::one::{two, three};\nuse crate::{four, five::{six, seven}, eight};\nfn f() { crate::nine::g() }\n\
-                // crate::ten\n#[cfg(test)]\nmod tests {\n use crate::eleven;\n}\n";
-    let found: Vec<String> = imported(&without_tests(code)).into_iter().collect();
-    assert_eq!(found, ["eight", "five", "four", "nine", "one"]);
 }

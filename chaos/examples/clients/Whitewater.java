@@ -70,6 +70,9 @@ public final class Whitewater {
         /** Returns false if the owner did not hold the lock. */
         default boolean release(String key, String owner) throws Exception { throw lacks("release"); }
 
+        /** Only with `renewals: true`. Returns false if the owner did not hold the lock. */
+        default boolean renew(String key, String owner, Duration ttl) throws Exception { throw lacks("renew"); }
+
         default void close() throws Exception {}
     }
 
@@ -394,6 +397,7 @@ public final class Whitewater {
                 fields.put("holder", got.holder());
                 return got.granted();
             }
+            case "renew" -> { return client.renew(key, (String) request.get("owner"), Duration.ofMillis((Long) request.get("ttl_ms"))); }
             case "release" -> { return client.release(key, (String) request.get("owner")); }
             case "txn" -> fields.put("steps", transact(client, (List<?>) request.get("steps")));
             case "status" -> fields.putAll(client.status());

@@ -15,6 +15,7 @@
 //	// Only with `locks` in the store file:
 //	func (c *client) Acquire(key, owner string, ttl time.Duration) (Acquisition, error) // does not wait for the lock
 //	func (c *client) Release(key, owner string) (released bool, err error)
+//	func (c *client) Renew(key, owner string, ttl time.Duration) (renewed bool, err error) // only with `renewals: true`
 //
 // Return Fail(err) if an operation was certainly not executed and never will be, or Disconnected(err) if the client also needs to be
 // replaced. Any other error, and a panic, makes its outcome unknown.
@@ -455,6 +456,12 @@ func loopExecute(client Operations, request loopRequest, answer *loopAnswer) (er
 		var got Acquisition
 		got, err = able.Acquire(request.Key, request.Owner, request.TTL*time.Millisecond)
 		matched, answer.Token, answer.Holder = got.Granted, &got.Token, got.Holder
+	case "renew":
+		type renew interface {
+			Renew(key, owner string, ttl time.Duration) (bool, error)
+		}
+		able := loopNeed[renew](client, "Renew(key, owner string, ttl time.Duration) (bool, error)")
+		matched, err = able.Renew(request.Key, request.Owner, request.TTL*time.Millisecond)
 	case "release":
 		type release interface {
 			Release(key, owner string) (bool, error)

@@ -16,6 +16,7 @@
         # Only with `locks` in the store file:
         def acquire(self, key: str, owner: str, ttl_ms: int) -> Acquisition: ...   # does not wait for the lock
         def release(self, key: str, owner: str) -> bool: ...                       # False: the owner did not hold it
+        def renew(self, key: str, owner: str, ttl_ms: int) -> bool: ...            # the same; only with `renewals: true`
 
     serve(Client)
 
@@ -360,9 +361,9 @@ def _execute(client: object, request: Message) -> Message:
         if not isinstance(result, Acquisition):
             _quit(f"`acquire` returned {result!r}, not an Acquisition")
         return {"type": "ok", "token": result.token} if result.granted else {"type": "mismatch", "holder": result.holder}
-    if name in ("cas", "create", "release") and not isinstance(result, bool):
+    if name in ("cas", "create", "renew", "release") and not isinstance(result, bool):
         _quit(f"`{name}` returned {result!r}, not True or False")
-    return {"type": "mismatch" if name in ("cas", "create", "release") and not result else "ok"}
+    return {"type": "mismatch" if name in ("cas", "create", "renew", "release") and not result else "ok"}
 
 
 def _answer(request: Message, answer: Message) -> None:

@@ -19,9 +19,10 @@
 //! * `agent`: the program that runs the nodes on other machines and in containers, which [`loadgen::place`] prepares,
 //!   with its protocol and its client. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
-//! * [`clients`]: watches, scans and sessions that run beside the load; `locks` and `transactions`: further clients beside it.
+//! * [`clients`]: watches, scans and sessions that run beside the load; `workloads`: locks and transactions, each with its clients,
+//!   its history and its checks.
 //! * `probes`: asks each node for each service, after the last healing and before restarts.
-//! * `analysis`: anomalies and their excuses, recovery times and situations; `verdict` combines them with the results of the [`checker`].
+//! * `analysis`: the timeline of a run, anomalies, recovery times and situations; `verdict` combines them with the results of the [`checker`].
 //!   It judges the record of a run, which it also writes to the run folder and reads back.
 //! * [`runner`]: one run from start to verdict. It only observes, heals all faults and leaves no processes behind.
 //! * `panics`: makes a panic of any thread or task the error of its run.
@@ -51,7 +52,6 @@ mod controls;
 mod doctor;
 pub mod fault;
 mod gallery;
-mod locks;
 pub mod monitor;
 pub mod mutants;
 mod node;
@@ -69,7 +69,7 @@ pub mod suite;
 pub mod symptom;
 pub mod syntax;
 mod testbed;
-mod transactions;
 mod verdict;
+mod workloads;
 
 pub use verdict::folder::verdict_of_folder;

@@ -1,6 +1,6 @@
 //! What the history and the samples of a run show.
 //!
-//! * [`timeline`]: where the manual of a store allows a rollback, and whose answers are in doubt.
+//! * [`timeline`]: when nodes are away or suspect, and where the manual of a store allows a rollback.
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
@@ -39,9 +39,20 @@ pub(crate) struct Period {
 }
 
 impl Period {
+    /// The whole run, and all after it.
+    pub(crate) const ALWAYS: Period = Period {
+        from: 0,
+        until: Nanos::MAX,
+    };
+
     /// The length of the period; zero if it is empty.
     pub(crate) fn length(self) -> Nanos {
         self.until.saturating_sub(self.from)
+    }
+
+    /// Whether the periods have a moment in common.
+    pub(crate) fn overlaps(self, other: Period) -> bool {
+        self.from <= other.until && other.from <= self.until
     }
 
     /// The intersection with `other`.

@@ -6,13 +6,14 @@ use record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
 
 use super::Period;
 use super::throughput::Throughput;
+use super::timeline::Availability;
 use super::writes::Writes;
 
 /// Fills in the recovery of every fault. `end` is the end of the load. The cost in throughput is measured by `events`, if there are any.
 /// With shards, a recovery lasts until the last of them takes writes.
 pub(crate) fn measure(
     windows: &mut [FaultWindow],
-    requires_progress: &dyn Fn(&FaultWindow) -> Option<bool>,
+    availability: &Availability,
     events: &[Event],
     writes: &Writes,
     shard_outages: &[Period],
@@ -38,7 +39,7 @@ pub(crate) fn measure(
                 .healed
                 .and_then(|healed| progress.converged(healed).map(|at| at - healed)),
             longest_write_gap: writes.longest_gap(from, until),
-            progress_required: requires_progress(window),
+            progress_required: availability.requires_progress(window),
             throughput_before: loss.map(|loss| loss.before as u64),
             throughput_back: loss.and_then(|loss| loss.recovered_after),
             lost_operations: loss.map(|loss| loss.operations),

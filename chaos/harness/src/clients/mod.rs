@@ -8,7 +8,6 @@
 //! [`checker`](checker::check_observations) judges it. Their operations on single keys are part of the history.
 
 mod connected;
-pub(crate) mod roaming;
 mod single;
 
 use std::ops::ControlFlow;

@@ -301,7 +301,8 @@ fn admitted(
     // A table of format 1 could not list the verdicts of `locks`, which is newer.
     for included in Included::controls().filter(|included| format > 1 || included.name != "locks") {
         match Scenario::parse_with(Path::new(included.name), included.text, overrides) {
-            Ok(scenario) => scenarios.push((included, scenario)),
+            Ok(scenario) if format == 1 => scenarios.push((included, scenario)),
+            Ok(scenario) => scenarios.push((included, scenario.showing_losses())),
             Err(error) if is_misfit(included, &error) => {}
             Err(error) => return Err(format!("`{}` cannot run on this store: {error}", included.name)),
         }
@@ -413,6 +414,21 @@ mod tests {
             &format!("stores: [{{ target: etcd, except: [{{ {entry} }}] }}]"),
             Path::new(""),
         )
+    }
+
+    #[test]
+    fn a_store_with_stale_reads_gets_keys_that_can_show_a_loss() {
+        let package = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+        let table = Table::read(&package.join("controls.yaml")).unwrap();
+        for (store, expected) in [("dqlite", true), ("raft", false)] {
+            let row = table.rows.iter().find(|row| row.name == store).unwrap();
+            let (_, scenario) = row
+                .scenarios
+                .iter()
+                .find(|(one, _)| one.name == "random-mix")
+                .unwrap();
+            assert_eq!(scenario.workload.fresh_keys.is_some(), expected, "{store}");
+        }
     }
 
     #[test]

@@ -194,12 +194,11 @@ impl Examination<'_> {
         operations::check(&mut self.session, tell).await?;
         operations::check_awkward_values(&mut self.session, tell).await?;
         self.race_swaps().await?;
-        if let Some(passed) = super::check_locks(self.launcher.file, self.testbed.cluster(), TIMEOUT).await? {
-            tell.passed(passed);
-        }
-        if self.launcher.file.declares_transactions() {
-            let cluster = self.testbed.cluster();
-            tell.passed(super::check_transactions(self.launcher.file, cluster, TIMEOUT, true).await?);
+        let (file, cluster) = (self.launcher.file, self.testbed.cluster());
+        for kind in crate::workloads::KINDS {
+            if (kind.info().is_declared)(file) {
+                tell.passed(super::check_workload(*kind, file, cluster, TIMEOUT, true).await?);
+            }
         }
 
         tell.begins(Step::Leader);

@@ -5,7 +5,8 @@
 //! says so.
 //!
 //! * `caller` makes an `attempt`: one operation at one node, with its raw exchange. A `session` adds keys, values and retries.
-//! * `start` and `ports`, `operations` and `race`, `leader`, `links`, `processes` and `errors` are the steps; `examination` goes through them.
+//! * `start` and `ports`, `operations`, `race` and `workloads`, `leader`, `links`, `processes` and `errors` are the steps; `examination`
+//!   goes through them.
 //! * `shards` has what differs if the keys are divided among the nodes.
 //! * A [`Finding`] is what is wrong; `wrong` has the findings about answers.
 
@@ -16,7 +17,6 @@ mod examination;
 mod finding;
 mod leader;
 mod links;
-mod locks;
 mod operations;
 mod ports;
 mod processes;
@@ -25,7 +25,7 @@ mod race;
 mod session;
 mod shards;
 mod start;
-mod transactions;
+mod workloads;
 mod wrong;
 
 use std::time::Duration;
@@ -44,10 +44,9 @@ use session::Session;
 
 pub(crate) use examination::examine;
 pub(crate) use finding::Finding;
-pub(crate) use locks::check_locks;
 pub(crate) use ports::PortWatch;
 pub(crate) use progress::{Event, ProgressSink, Step};
-pub(crate) use transactions::check_transactions;
+pub(crate) use workloads::check_workload;
 
 /// Why an examination has not passed.
 #[derive(Debug)]

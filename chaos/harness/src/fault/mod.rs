@@ -4,15 +4,14 @@
 //! inject and heal it. Then add a line at the end of `random` below. Lists of faults, episodes, the schema, random schedules that name it,
 //! admission, both engines and the verdict pick it up from there.
 
-mod availability;
 mod deadline;
 mod effects;
 pub(crate) mod episode;
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub, reason = "it is not in the list")]
 mod example;
-mod failover;
 mod fields;
+mod impairment;
 pub(crate) mod injector;
 mod kind;
 mod limits;
@@ -36,10 +35,10 @@ use serde::{Deserialize, Serialize};
 use crate::analysis::situations::Effect as Contribution;
 use crate::store::Capability;
 use crate::syntax::Problem;
-pub(crate) use availability::{Availability, InjectedFault, Needs, Tolerance};
 pub(crate) use deadline::{Basis, Deadline, FAILOVERS_PER_DEADLINE};
 use episode::Step;
 use fields::Fields;
+pub(crate) use impairment::{InjectedFault, availability};
 pub(crate) use kind::Context;
 use kind::FaultKind;
 use list::faults;

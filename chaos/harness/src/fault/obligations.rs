@@ -7,8 +7,8 @@ use std::time::Duration;
 use record::requests::Act;
 use record::{Nanos, NodeSample};
 
-use super::availability::{Availability, InjectedFault, Needs, Tolerance};
-use super::{Data, Fault};
+use super::{Data, Fault, InjectedFault, availability};
+use crate::analysis::timeline::{Needs, Tolerance};
 use crate::testbed::{Result, Testbed};
 
 /// The run waits this long past a deadline, so that the history shows that the deadline was missed.
@@ -122,7 +122,7 @@ impl Obligations {
     ) -> Option<Vec<usize>> {
         let damages = |injected: &InjectedFault<'_>| injected.fault.node_effects().data != Data::Kept;
         let unsettles = |injected: &InjectedFault<'_>| {
-            self.tolerance.needs_to_settle() && injected.window.healed.is_some()
+            self.tolerance.settle_time.is_some() && injected.window.healed.is_some()
         };
         let relevant = faults
             .filter(|injected| injected.window.healing.is_none() || damages(injected) || unsettles(injected));
@@ -132,7 +132,7 @@ impl Obligations {
             .collect();
         let log = testbed.monitor().log();
         let availability = |samples: &[NodeSample]| {
-            Availability::new(&names, &[], self.tolerance, &relevant, samples, &|_, at| Some(at))
+            availability(&names, &[], self.tolerance, &relevant, samples, &|_, at| Some(at))
         };
         let availability = if relevant.iter().any(damages) {
             log.with_samples(availability)

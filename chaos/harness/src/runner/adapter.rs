@@ -24,15 +24,14 @@ pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Fail
         return Ok(());
     };
     let launcher = doctor::launcher(file, &scenario.cluster.settings(), &options.node_command);
-    let mut checked = doctor::guard(&launcher, testbed.cluster(), load, scenario.workload.timeout.0).await;
-    if checked.is_ok() && scenario.locks().is_some() {
-        checked = doctor::check_locks(file, testbed.cluster(), scenario.workload.timeout.0)
-            .await
-            .map(drop);
-    }
-    if checked.is_ok() && scenario.workload.transactions.is_some() {
-        let tried = doctor::check_transactions(file, testbed.cluster(), scenario.workload.timeout.0, false);
-        checked = tried.await.map(drop);
+    let (cluster, timeout) = (testbed.cluster(), scenario.workload.timeout.0);
+    let mut checked = doctor::guard(&launcher, cluster, load, timeout).await;
+    for kind in Vec::from_iter(scenario.workload.beside().kinds()) {
+        if checked.is_ok() {
+            checked = doctor::check_workload(kind, file, cluster, timeout, false)
+                .await
+                .map(drop);
+        }
     }
     checked.map_err(|finding| Failure::Adapter {
         file: file.cite(None),

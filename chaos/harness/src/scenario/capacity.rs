@@ -61,10 +61,8 @@ impl Scenario {
             .iter_mut()
             .for_each(|group| fewer(&mut group.clients.value));
 
-        // Each client of locks or transactions has a request in the queue as well.
-        let of_locks = self.workload.locks.iter().map(|locks| locks.clients.value);
-        let of_transactions = self.workload.transactions.iter().map(|all| all.clients.value);
-        let beside: u32 = of_locks.chain(of_transactions).sum();
+        // Each client beside the load has a request in the queue as well.
+        let (beside, _) = self.load_of_workloads();
         let round = f64::from(self.total_clients() + beside) / capacity.throughput;
         let timeout = Duration::from_millis(100 * (TIMEOUT_FACTOR * round * 10.0).ceil() as u64);
         self.workload.timeout.value = Span(self.workload.timeout.0.max(timeout));

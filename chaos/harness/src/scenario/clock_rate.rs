@@ -3,11 +3,19 @@
 use storefile::model::Episodes;
 
 use super::{Problem, Scenario, Span};
+use crate::workloads::KINDS;
 
 impl Scenario {
     /// The rate of the clocks, unless it is that of real time.
     pub(crate) fn fast_clock(&self) -> Option<u32> {
         self.clock_rate.map(|rate| rate.value).filter(|rate| *rate > 1)
+    }
+
+    /// Lets the clocks run at this rate, and leaves out the workloads that need the real one.
+    pub(crate) fn speed_up_clocks(&mut self, rate: u32) {
+        self.clock_rate = Some(rate.into());
+        let excluded = KINDS.iter().filter(|kind| kind.info().needs_real_clock.is_some());
+        self.choose_workloads(|chosen| excluded.for_each(|kind| kind.set(chosen, false)));
     }
 
     /// The same episodes on the real clock, with as much more time as the timeouts of the store take there. Its run measures `T` again.
@@ -32,6 +40,7 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let Some(rate) = scenario.clock_rate.filter(|rate| rate.value != 1) else {
         return;
     };
+    let beside = scenario.workload.beside();
     let (message, note) = if let Some(error) = Episodes::clock_rate_error(rate.value) {
         error
     } else if scenario.cluster.target.injects_own_faults() {
@@ -39,10 +48,13 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
             "the reference store has no fast clock".to_owned(),
             "shorten its timeouts under `cluster.with`, or use `--engine sim`".to_owned(),
         )
-    } else if scenario.workload.locks.is_some() {
+    } else if let Some((kind, why)) = beside
+        .kinds()
+        .find_map(|kind| Some((kind, kind.info().needs_real_clock?)))
+    {
         (
-            "on a fast clock, locks expire before their clients expect it".to_owned(),
-            "leave out `clock_rate` or `workload.locks`".to_owned(),
+            format!("on a fast clock, {why}"),
+            format!("leave out `clock_rate` or `workload.{}`", kind.name()),
         )
     } else {
         return;

@@ -5,8 +5,9 @@ use std::time::Duration;
 use engine::groups::Shape;
 
 use super::{Scenario, Spanned};
+use crate::analysis::timeline::Tolerance;
 use crate::fault::episode::{EpisodePlan, Load, Step};
-use crate::fault::{Deadline, NodeEffects, Obligations, Tolerance};
+use crate::fault::{Deadline, NodeEffects, Obligations};
 use crate::store::{Assumption, Store};
 use crate::syntax::Time;
 

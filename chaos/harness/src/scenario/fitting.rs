@@ -1,8 +1,9 @@
 //! Fits a scenario to its store: what the store lacks is left out and named, and never held against it.
 
 use storefile::model::Operation;
+use stores::store::Allows;
 
-use super::{Faults, Group, Mix, Scenario, Target};
+use super::{Faults, Group, Mix, Scenario, Share, Target};
 use crate::fault::episode::NodeSelector;
 use crate::fault::needs_leader;
 use crate::store::{Assumption, Capability};
@@ -87,6 +88,18 @@ impl Scenario {
                 self.cluster.target.value
             )
         })
+    }
+
+    /// The scenario with keys that are written once, if it overwrites all its keys and its store may answer with stale reads. Otherwise no
+    /// read could show a loss.
+    pub(crate) fn showing_losses(mut self) -> Scenario {
+        let may_be_stale = self
+            .guarantees(&self.given_settings(&[]))
+            .allows(Allows::StaleReads);
+        if may_be_stale && self.workload.groups.is_empty() && !matches!(self.faults, Faults::Episodes(_)) {
+            self.workload.fresh_keys.get_or_insert(Share(50).into());
+        }
+        self
     }
 
     /// The scenario as its store can run it. Its record then claims nothing that was not done.

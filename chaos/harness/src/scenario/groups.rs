@@ -8,8 +8,8 @@ use serde::de::{self, Unexpected, Visitor};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Mix, Rate, Spanned, Target, Workload};
-use crate::syntax::Time;
+use super::{Mix, Rate, Spanned, Workload};
+use crate::syntax::{At, Time};
 
 /// The number of keys that `hot` stands for.
 const HOT_KEYS: u32 = 2;
@@ -47,17 +47,6 @@ fn default_clients() -> Spanned<u32> {
 
 fn default_rate() -> Spanned<Rate> {
     Rate(100.0).into()
-}
-
-/// Where the operations of a group go.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum At {
-    #[default]
-    EachNode,
-    Leader,
-    Any,
-    /// 1 for `n1`.
-    Node(u8),
 }
 
 /// The keys of a group.
@@ -118,9 +107,9 @@ impl Workload {
 impl Serialize for Workload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let single = 4 + usize::from(self.rate.is_some()) + usize::from(self.fresh_keys.is_some());
-        let beside = usize::from(self.locks.is_some()) + usize::from(self.transactions.is_some());
+        let beside = self.beside();
         let optional = usize::from(self.arguments.is_some()) + usize::from(self.key_size.is_some());
-        let length = 6 + optional + beside + if self.groups.is_empty() { single } else { 1 };
+        let length = 6 + optional + beside.kinds().count() + if self.groups.is_empty() { single } else { 1 };
         let mut fields = serializer.serialize_struct("Workload", length)?;
         if self.groups.is_empty() {
             fields.serialize_field("mix", &self.mix)?;
@@ -148,64 +137,8 @@ impl Serialize for Workload {
         if let Some(arguments) = &self.arguments {
             fields.serialize_field("arguments", arguments)?;
         }
-        if let Some(locks) = &self.locks {
-            fields.serialize_field("locks", locks)?;
-        }
-        if let Some(transactions) = &self.transactions {
-            fields.serialize_field("transactions", transactions)?;
-        }
+        beside.serialize_fields(&mut fields)?;
         fields.end()
-    }
-}
-
-impl Serialize for At {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match *self {
-            At::EachNode => serializer.serialize_str("each-node"),
-            At::Leader => serializer.serialize_str("leader"),
-            At::Any => serializer.serialize_str("any"),
-            At::Node(number) => Target::Node(number).serialize(serializer),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for At {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct AtVisitor;
-
-        impl Visitor<'_> for AtVisitor {
-            type Value = At;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("each-node, leader, any, or n1 to n9")
-            }
-
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<At, E> {
-                match (text, text.parse()) {
-                    ("each-node", _) => Ok(At::EachNode),
-                    ("any", _) => Ok(At::Any),
-                    (_, Ok(Target::Leader)) => Ok(At::Leader),
-                    (_, Ok(Target::Node(number))) => Ok(At::Node(number)),
-                    _ => Err(E::invalid_value(Unexpected::Str(text), &self)),
-                }
-            }
-        }
-
-        deserializer.deserialize_str(AtVisitor)
-    }
-}
-
-impl JsonSchema for At {
-    fn schema_name() -> Cow<'static, str> {
-        "At".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "description": "`each-node` and a name such as `n2` pin clients to their node. `leader` follows the leader, and `any` asks the nodes in turn.",
-            "type": "string",
-            "enum": ["each-node", "leader", "any", "n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"],
-        })
     }
 }
 

@@ -1,8 +1,8 @@
 //! Estimates the memory of a run, which keeps its history and the samples of its nodes until it has checked them.
 //!
 //! The sizes include what the checks build. They are rounded up until their sum is above the peaks in `chaos/docs/measurements/costs.md`,
-//! and the test `slow_the_estimate_holds_for_real_runs` keeps it there. Those of locks and transactions follow from their types, not from
-//! runs.
+//! and the test `slow_the_estimate_holds_for_real_runs` keeps it there. Those of the workloads beside the load follow from their types,
+//! not from runs.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::testbed::Engine;
 
 /// The program, and a run of no length.
 const BASE_BYTES: f64 = (64 << 20) as f64;
-/// The invocation and the completion of an operation of the load, of a session or of a client of locks.
+/// The invocation and the completion of an operation of the load, of a session or of a workload beside the load.
 const OPERATION_BYTES: f64 = 1000.0;
 /// An operation of the load needs so many times as much on processes.
 const PROCESS_FACTOR: f64 = 2.0;
@@ -29,8 +29,6 @@ const TERM_BYTES: f64 = 24.0;
 const CHANGE_BYTES: f64 = 400.0;
 /// One key in the answer to a scan.
 const SCANNED_KEY_BYTES: f64 = 150.0;
-/// One step of a transaction. A read returns a list.
-const STEP_BYTES: f64 = 1000.0;
 /// The faults, the histograms and the statistics of one second.
 const SECOND_BYTES: f64 = 10_000.0;
 /// A simulated node has the value of an entry in its log and on its disk, and that of a key in its state and its snapshots.
@@ -45,7 +43,6 @@ const TERM_RATE: f64 = 0.2;
 /// Operations per second of one auxiliary client, as its pauses allow.
 const SESSION_RATE: f64 = 25.0;
 const SCAN_RATE: f64 = 10.0;
-const LOCK_RATE: f64 = 20.0;
 /// The mean limit of a scan.
 const SCANNED_KEYS_MAX: f64 = 50.0;
 
@@ -142,7 +139,7 @@ impl Scenario {
         terms * (entries / writes.max(entries)) / 2.0
     }
 
-    /// What watches, scans, sessions, locks and transactions add.
+    /// What watches, scans, sessions and the workloads beside the load add.
     fn bytes_per_second_beside_load(&self, engine: Engine, write_rate: f64, keys: f64) -> f64 {
         let mut workload = self.workload.clone();
         workload.retain_clients(&|capability| self.cluster.target.offers(capability));
@@ -150,10 +147,8 @@ impl Scenario {
             workload.drop_default_clients();
         }
         let of_sessions = f64::from(workload.sessions.value) * SESSION_RATE;
-        let of_locks = workload.locks.as_ref().map_or(0, |locks| locks.clients.value);
-        let steps = workload.transactions.as_ref();
-        let steps = steps.map_or(0.0, |all| all.rate.0 * f64::from(1 + all.steps.value) / 2.0);
-        (of_sessions + f64::from(of_locks) * LOCK_RATE) * OPERATION_BYTES
+        let (_, of_workloads) = self.load_of_workloads();
+        (of_sessions + of_workloads) * OPERATION_BYTES
             + f64::from(workload.watches.value)
                 * (write_rate + of_sessions)
                 * (CHANGE_BYTES + self.key_bytes())
@@ -161,7 +156,6 @@ impl Scenario {
                 * SCAN_RATE
                 * keys.min(SCANNED_KEYS_MAX)
                 * (SCANNED_KEY_BYTES + self.key_bytes())
-            + steps * STEP_BYTES
     }
 
     /// Operations per second, and whether that is an assumption.

@@ -72,7 +72,6 @@ mod included;
 mod latency;
 mod lint;
 mod load;
-mod locks;
 mod memory;
 mod model;
 mod parse;
@@ -80,10 +79,11 @@ mod plan;
 mod random;
 mod scale;
 mod services;
-mod transactions;
+mod workloads;
 
 pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
+pub(crate) use crate::syntax::At;
 pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Location, Mode, Problem, Quantity, Rate,
     ScenarioError, Severity, Shape, Share, Span, Spanned, Target, Within,
@@ -93,16 +93,14 @@ pub(crate) use capacity::Capacity;
 pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;
-pub(crate) use groups::{At, Group};
+pub(crate) use groups::Group;
 pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS};
 pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
-pub(crate) use locks::Locks;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
 pub(crate) use parse::{NamedChecks, Overrides};
 pub(crate) use scale::Scale;
 pub(crate) use services::{AtEachNode, Services};
-pub(crate) use transactions::Transactions;
 
 /// File in a run folder: the scenario with all defaults and random choices written out.
 pub(crate) const SCENARIO_FILE: &str = "scenario.yaml";

@@ -10,11 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storefile::model::IsolationModel;
 
-use super::{
-    At, Demands, Faults, Group, LatencyLimits, Locks, Rate, Share, Span, Spanned, Store, Transactions, Within,
-};
+use super::workloads::with_fields_of_workloads;
+use super::{At, Demands, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
 use crate::store::{Capability, Guarantees, Settings, Setup};
+use crate::workloads::with_list;
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -94,62 +94,71 @@ pub enum Setting {
     Text(String),
 }
 
-/// The operations of the clients.
-#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
-pub struct Workload {
-    /// Relative frequency of each operation.
-    pub mix: Spanned<Mix>,
-    /// Number of keys.
-    pub keys: Spanned<u32>,
-    /// The share of the puts that go to a new key each, beside those `keys`. Nothing overwrites them, so the final reads find every one
-    /// that is lost. By default there are none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fresh_keys: Option<Spanned<Share>>,
-    /// Number of clients.
-    pub clients: Spanned<u32>,
-    /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rate: Option<Spanned<Rate>>,
-    /// The rate from the command line, for the load that the generator of episodes draws.
-    #[serde(skip)]
-    pub(crate) rate_when_drawn: Option<Rate>,
-    /// Closed loop: each client waits for a response before it starts its next operation.
-    pub closed: Spanned<bool>,
-    /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `fresh_keys`, `clients`, `rate` and `closed`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) groups: Vec<Group>,
-    /// Size of a value in bytes, 16 to 1,000,000. None is shorter than its header, of about 24.
-    pub value_size: Spanned<u32>,
-    /// Size of the keys of the load in bytes, from 32 to 4,096: their numbers get leading zeros. By default they are as short as possible.
-    pub(crate) key_size: Option<Spanned<u32>>,
-    /// How long a client waits for a response before it records the outcome as unknown.
-    pub timeout: Spanned<Span>,
-    /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
-    /// linearizable.
-    pub reads: Reads,
-    /// Number of auxiliary clients that watch all keys. Only `raft` and `etcd` support them.
-    pub watches: Spanned<u32>,
-    /// Number of auxiliary clients that scan ranges of keys. Only `raft` and `etcd` support them.
-    pub scans: Spanned<u32>,
-    /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
-    pub sessions: Spanned<u32>,
-    /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
-    pub(crate) arguments: Option<Arguments>,
-    /// Clients that compete for locks, in a store that has them; `{}` for the defaults. By default there are none.
-    #[serde(
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "Locks::even_if_empty"
-    )]
-    pub(crate) locks: Option<Spanned<Locks>>,
-    /// Clients that run transactions, in a store that has them; `{}` for the defaults. By default there are none.
-    #[serde(
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "Transactions::even_if_empty"
-    )]
-    pub(crate) transactions: Option<Spanned<Transactions>>,
-}
+with_list!(with_fields_of_workloads! {
+    /// The operations of the clients.
+    #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields, default)]
+    #[non_exhaustive]
+    pub struct Workload {
+        /// Relative frequency of each operation.
+        pub mix: Spanned<Mix>,
+        /// Number of keys.
+        pub keys: Spanned<u32>,
+        /// The share of the puts that go to a new key each, beside those `keys`. Nothing overwrites them, so the final reads find every one
+        /// that is lost. By default there are none.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub(crate) fresh_keys: Option<Spanned<Share>>,
+        /// Number of clients.
+        pub clients: Spanned<u32>,
+        /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub rate: Option<Spanned<Rate>>,
+        /// The rate from the command line, for the load that the generator of episodes draws.
+        #[serde(skip)]
+        pub(crate) rate_when_drawn: Option<Rate>,
+        /// Closed loop: each client waits for a response before it starts its next operation.
+        pub closed: Spanned<bool>,
+        /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `fresh_keys`, `clients`, `rate` and `closed`.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        pub(crate) groups: Vec<Group>,
+        /// Size of a value in bytes, 16 to 1,000,000. None is shorter than its header, of about 24.
+        pub value_size: Spanned<u32>,
+        /// Size of the keys of the load in bytes, from 32 to 4,096: their numbers get leading zeros. By default they are as short as possible.
+        pub(crate) key_size: Option<Spanned<u32>>,
+        /// How long a client waits for a response before it records the outcome as unknown.
+        pub timeout: Spanned<Span>,
+        /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
+        /// linearizable.
+        pub reads: Reads,
+        /// Number of auxiliary clients that watch all keys. Only `raft` and `etcd` support them.
+        pub watches: Spanned<u32>,
+        /// Number of auxiliary clients that scan ranges of keys. Only `raft` and `etcd` support them.
+        pub scans: Spanned<u32>,
+        /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
+        pub sessions: Spanned<u32>,
+        /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
+        pub(crate) arguments: Option<Arguments>,
+    }
+
+    default {
+        mix: Mix { put: 50, get: 40, cas: 10, delete: 0 }.into(),
+        keys: 16.into(),
+        fresh_keys: None,
+        clients: 8.into(),
+        rate: None,
+        rate_when_drawn: None,
+        closed: false.into(),
+        groups: Vec::new(),
+        value_size: 64.into(),
+        key_size: None,
+        timeout: Span(Duration::from_secs(1)).into(),
+        reads: Reads::default(),
+        watches: 1.into(),
+        scans: 1.into(),
+        sessions: 1.into(),
+        arguments: None,
+    }
+});
 
 /// The smallest `key_size`, which has room for the prefix of a run in an external cluster and for any number.
 pub(super) const KEY_SIZE_MIN: u32 = 32;
@@ -428,37 +437,6 @@ impl fmt::Display for Setting {
             Setting::Number(number) => number.fmt(f),
             Setting::Fraction(number) => number.fmt(f),
             Setting::Text(text) => f.write_str(text),
-        }
-    }
-}
-
-impl Default for Workload {
-    fn default() -> Self {
-        Self {
-            mix: Mix {
-                put: 50,
-                get: 40,
-                cas: 10,
-                delete: 0,
-            }
-            .into(),
-            keys: 16.into(),
-            fresh_keys: None,
-            clients: 8.into(),
-            rate: None,
-            rate_when_drawn: None,
-            closed: false.into(),
-            groups: Vec::new(),
-            value_size: 64.into(),
-            key_size: None,
-            timeout: Span(Duration::from_secs(1)).into(),
-            reads: Reads::default(),
-            watches: 1.into(),
-            scans: 1.into(),
-            sessions: 1.into(),
-            arguments: None,
-            locks: None,
-            transactions: None,
         }
     }
 }

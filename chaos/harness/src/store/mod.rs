@@ -112,6 +112,7 @@ impl Store {
                 _ => true,
             },
             Capability::Leader => info.has_leader,
+            Capability::Workloads => self.file().is_some(),
             _ => self.declares(capability),
         }
     }

@@ -3,6 +3,7 @@
 //!
 //! This module does not depend on scenarios, faults or clusters, which are built from these types.
 
+mod at;
 mod condition;
 mod error;
 mod files;
@@ -14,6 +15,7 @@ mod time;
 mod units;
 
 pub(crate) use crate::analysis::events::Occurrence;
+pub(crate) use at::At;
 pub use condition::{Comparison, Condition, Quantity};
 pub use error::ScenarioError;
 pub(crate) use files::watch_files;

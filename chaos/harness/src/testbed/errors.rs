@@ -12,7 +12,8 @@ use record::{Nanos, format};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{DamageLog, FailedNode, FailureKind};
+use super::{FailedNode, FailureKind};
+use crate::analysis::timeline::DamageLog;
 use crate::cluster::{ClusterError, free_bytes};
 use crate::node::ExcusedFailure;
 

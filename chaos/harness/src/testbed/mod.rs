@@ -4,7 +4,6 @@
 //! other hosts, and the simulator is the other. Operations return evidence of what was observed, not of what was requested: this is what
 //! proves a fault.
 
-mod damage_log;
 mod disk;
 mod engine;
 mod errors;
@@ -36,7 +35,6 @@ use crate::syntax::{Drift, FileEvent, Jump};
 pub(crate) use crate::monitor::{Awaited, ClusterEvent};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use crate::syntax::Occurrence;
-pub(crate) use damage_log::DamageLog;
 pub(crate) use disk::{DiskTrouble, Reached};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};

@@ -8,20 +8,21 @@ use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome
 use serde::{Deserialize, Serialize};
 use stores::declared::Adapter;
 
-use super::{Judgement, RunRecord};
+use super::{Judgement, Run, RunRecord};
+use crate::analysis::history::is_violation;
+use crate::analysis::timeline::Timeline;
 use crate::scenario::Scenario;
 use crate::store::Assumption;
+use crate::workloads;
 
-/// The checks that a client which does not work may fail, or leave undecided.
-const OF_CLIENTS: [CheckName; 8] = [
+/// The checks that a client which does not work may fail, or leave undecided, beside those of the workloads.
+const OF_CLIENTS: [CheckName; 6] = [
     CheckName::Traffic,
     CheckName::RecoversWithin,
     CheckName::ServesAgain,
     CheckName::Converges,
     CheckName::LostWrites,
     CheckName::Linearizable,
-    CheckName::Isolation,
-    CheckName::LostAppends,
 ];
 
 /// A period in which a process of the client program did not work.
@@ -34,7 +35,8 @@ pub(crate) struct ClientBreak {
 }
 
 /// Withdraws the findings that the adapter may have caused, apart from those in the history and the outages during the load.
-pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Check]) {
+pub(super) fn revise(run: Run<'_>, of_history: &[Check], checks: &mut [Check]) {
+    let Run { scenario, record, .. } = run;
     let breaks = &record.client_breaks;
     let broke_afterwards = breaks.iter().any(|one| one.until >= record.load.ended);
     for check in checks.iter_mut() {
@@ -50,7 +52,7 @@ pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Chec
             (Some(CheckName::OneLeaderPerTerm), CheckStatus::Violation)
                 if !scenario.cluster.target.assumes(Assumption::CorrectAdapter) =>
             {
-                match doubt_of_status(record) {
+                match doubt_of_status(run.context.timeline) {
                     Some(doubt) => doubt,
                     None => continue,
                 }
@@ -61,17 +63,16 @@ pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Chec
         check.detail += &format!("; but {doubt}");
     }
     if scenario.cluster.target.file().and_then(Adapter::of).is_some() {
-        doubt_lone_stop(checks);
+        doubt_lone_stop(of_history, checks);
     }
 }
 
 /// A stop on the word of an adapter accuses the store only if a check of the whole record does too.
-fn doubt_lone_stop(checks: &mut [Check]) {
-    let mut violated = checks
-        .iter_mut()
-        .filter(|check| check.status == CheckStatus::Violation);
+fn doubt_lone_stop(of_history: &[Check], checks: &mut [Check]) {
+    let mut violated = checks.iter_mut().filter(|check| is_violation(check));
     if let (Some(check), None) = (violated.next(), violated.next())
         && check.name == CheckName::Online
+        && !of_history.iter().any(is_violation)
     {
         check.status = CheckStatus::Inconclusive;
         check.detail += "; but the whole record does not confirm that. Repeat the run with `--keep-going`";
@@ -106,7 +107,9 @@ pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
         checks.find(|check| check.name == name).map(|check| check.status)
     };
     let is_undecided = |name| status(name) == Some(CheckStatus::Inconclusive);
-    let shows_too_little = OF_CLIENTS.into_iter().any(is_undecided) && !is_undecided(CheckName::Adapter);
+    let of_workloads = workloads::KINDS.iter().flat_map(|kind| kind.info().checks);
+    let mut of_clients = OF_CLIENTS.into_iter().chain(of_workloads.map(|(name, _)| *name));
+    let shows_too_little = of_clients.any(is_undecided) && !is_undecided(CheckName::Adapter);
     let Some(first) = breaks.first() else {
         return;
     };
@@ -127,28 +130,27 @@ pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
 }
 
 /// Why two leaders in one term are more likely a mistake of `status` than of the store.
-fn doubt_of_status(record: &RunRecord) -> Option<&'static str> {
-    let first_fault = record.windows.iter().map(|window| window.injecting).min();
-    let is_calm = |sample: &&NodeSample| first_fault.is_none_or(|at| sample.time < at);
-    let mut invariants = Invariants::of_cluster(1, true);
-    let mut broken = record
+fn doubt_of_status(timeline: &Timeline<'_>) -> Option<&'static str> {
+    let first_fault = timeline.first_fault().unwrap_or(Nanos::MAX);
+    let calm = timeline
         .samples
         .iter()
-        .take_while(is_calm)
-        .filter_map(|sample| invariants.follow(sample).err());
+        .take_while(|sample| sample.time < first_fault);
+    let mut invariants = Invariants::of_cluster(1, true);
+    let mut broken = calm.filter_map(|sample| invariants.follow(sample).err());
     if broken.any(|broken| broken.check == CheckName::OneLeaderPerTerm.as_str()) {
         return Some("that was before any fault, so `status` probably calls a follower `leader`");
     }
-    if terms_lag(&record.samples) {
+    if terms_lag(timeline.samples) {
         return Some(
             "the second one went on to lead a later term, so `term` in `status` probably lags behind the role",
         );
     }
-    let mut terms = record
+    let leaders = timeline
         .samples
         .iter()
-        .filter(|sample| sample.role == Role::Leader)
-        .map(|sample| sample.term);
+        .filter(|sample| sample.role == Role::Leader);
+    let mut terms = leaders.map(|sample| sample.term);
     let first = terms.next();
     let never_changes = terms.all(|term| Some(term) == first);
     never_changes.then_some("the term never changed, so `term` in `status` probably does not count elections")
@@ -195,7 +197,8 @@ mod tests {
                 CheckName::Linearizable.check(other, String::new()),
                 CheckName::Online.check(CheckStatus::Violation, String::new()),
             ];
-            doubt_lone_stop(&mut checks);
+            let (of_history, of_cluster) = checks.split_at_mut(1);
+            doubt_lone_stop(of_history, of_cluster);
             assert_eq!(checks.map(|check| check.status), [other; 2]);
         }
     }

@@ -7,14 +7,13 @@ use std::time::Duration;
 
 use engine::clock::nanos;
 use record::format::{count, count_all};
-use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, EvidenceLevel, Nanos, NodeSample,
-};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos, NodeSample};
 use serde::{Deserialize, Serialize};
 use stores::store::{Allows, Guarantees};
 
 use super::wait::{Wait, not_awaited};
 use crate::analysis::history::CheckContext;
+use crate::analysis::timeline::{Excuse, Standing};
 use crate::fault::Deadline;
 use crate::monitor::SAMPLE_INTERVAL;
 
@@ -246,42 +245,21 @@ pub(super) struct Agreement {
 }
 
 impl Agreement {
-    /// A check that is left out finds no anomaly.
-    pub(super) fn limited_to(mut self, level: EvidenceLevel) -> Agreement {
-        if EvidenceLevel::of_check(&self.check.name) > level {
-            self.differing = None;
-        }
-        self
-    }
-
-    /// Adds the check. If the manual allows nodes to differ, that is an anomaly and no lack of liveness.
-    pub(super) fn judge(
-        self,
-        context: CheckContext<'_>,
-        checks: &mut Vec<Check>,
-        anomalies: &mut Vec<Anomaly>,
-    ) {
-        let mut check = self.check;
+    /// The check. If the manual allows nodes to differ, that is an anomaly and no lack of liveness.
+    pub(super) fn judge(mut self, context: CheckContext<'_>, anomalies: &mut Vec<Anomaly>) -> Check {
         let mut allowances = context.guarantees.allowances.iter();
         let allowance = allowances.find(|allowance| allowance.allows == Allows::Divergence);
         if let Some((counts, allowance)) = self.differing.zip(allowance) {
             let mut anomaly = Anomaly::new(AnomalyKind::Divergence, counts, None);
-            anomaly.guarantee = Some(Citation::new(allowance.manual.text, allowance.manual.source));
-            anomaly.demand = context.demands.against(Allows::Divergence);
-            (anomaly.allowed, anomaly.excused) = (anomaly.demand.is_none(), anomaly.count);
-            anomaly.checks.push(check.name.clone());
-            check.status = if anomaly.allowed {
-                CheckStatus::NotPromised
-            } else {
-                CheckStatus::Violation
-            };
-            // Violations come first.
-            anomalies.insert(
-                anomalies.iter().take_while(|other| !other.allowed).count(),
-                anomaly,
-            );
+            let standing = Standing::Excused(Excuse::of_manual(
+                allowance.manual,
+                context.demands.against(allowance.allows),
+            ));
+            (self.check.status, _) = standing.apply(&mut anomaly, CheckStatus::Violation);
+            anomaly.checks.push(self.check.name.clone());
+            anomalies.push(anomaly);
         }
-        checks.push(check);
+        self.check
     }
 }
 

@@ -1,8 +1,10 @@
 //! Chooses what the checks of watches, scans, sessions and operators' requests may rely on in a run.
 
+use std::collections::HashMap;
+
 use checker::history::History;
 use checker::internal::{Basis, Indexes, check_answers};
-use record::answers::{Answer, OperatorReply};
+use record::answers::{Answer, OperatorReply, Refused};
 use record::{Check, CheckName, CheckStatus, EvidenceLevel, Nanos, Observation};
 use stores::store::Allows;
 
@@ -29,29 +31,42 @@ impl Answers<'_> {
         of_history: &[Check],
     ) -> Vec<Check> {
         let judged = decide(context.timeline, false, |terms| {
-            let until = first_loss(context, terms);
-            let checks = if terms.trusts_all() {
-                self.check_until(scenario, history, context, of_history, until)
-            } else {
-                let (observations, answers) = self.without_doubted(terms);
-                let sound = Answers {
-                    observations: &observations,
-                    answers: &answers,
-                    // A watch that is behind may be waiting for a suspect node.
-                    final_reads_from: None,
-                };
-                sound.check_until(
-                    scenario,
-                    &without_doubted(history, terms),
-                    context,
-                    of_history,
-                    until,
-                )
+            let check = |answers: Answers<'_>, history: &History| {
+                answers.check_until(scenario, history, context, of_history, first_loss(context, terms))
             };
-            let anomalies = Vec::new();
-            Judged { checks, anomalies }
+            if terms.trusts_all() {
+                return Judged::new(check(self, history), Vec::new());
+            }
+            let (observations, answers) = self.without_doubted(terms);
+            let sound = Answers {
+                observations: &observations,
+                answers: &answers,
+                final_reads_from: self
+                    .final_reads_from
+                    .filter(|_| !self.watch_follows_suspect(terms)),
+            };
+            Judged::new(check(sound, &without_doubted(history, terms)), Vec::new())
         });
         judged.checks
+    }
+
+    /// Whether a watch may be behind because of a suspect node: that has sent its last message, or has told it where to go on.
+    fn watch_follows_suspect(self, terms: Terms<'_>) -> bool {
+        let last =
+            HashMap::<_, _>::from_iter(self.observations.iter().filter_map(
+                |observation| match observation {
+                    Observation::Watch(message) => Some((message.watch, message)),
+                    _ => None,
+                },
+            ));
+        let refusals = self.answers.iter().filter_map(|answer| match answer {
+            Answer::Refusal(one) if matches!(one.request, Refused::Watch { .. }) => {
+                Some((&one.node, one.time))
+            }
+            _ => None,
+        });
+        let mut answers = last.values().map(|one| (&one.node, one.time)).chain(refusals);
+        answers.any(|(node, time)| terms.doubts(Some(node), time))
     }
 
     /// A watch then goes on after a gap, as it does after a compaction.
@@ -108,7 +123,7 @@ impl Answers<'_> {
             scans_are_fresh: !may_be_stale,
             settled_at: self.final_reads_from.filter(|_| until.is_none()),
             until,
-            samples: context.timeline.events.samples,
+            samples: context.timeline.samples,
         };
         let mut checks = check_answers(history, self.observations, self.answers, &basis);
         if let Some(until) = until {

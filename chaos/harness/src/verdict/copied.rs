@@ -2,12 +2,14 @@
 //! and the other checks are copied from its verdict.
 
 use record::effects::FaultEffect;
-use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
+use record::{Anomaly, Check, CheckName, CheckStatus, Outcome, Verdict};
 use stores::store::Allows;
 
-use super::{Judgement, limit_checks, locks};
-use crate::analysis::history::{CheckContext, Demanded, is_violation};
-use crate::scenario::{Demands, Scenario};
+use super::{Judgement, Run, limit_checks};
+use crate::analysis::history::{Demanded, is_violation};
+use crate::analysis::timeline::Judged;
+use crate::scenario::Demands;
+use crate::workloads;
 
 /// What stands in for the facts that a folder lacks.
 #[derive(Default)]
@@ -46,7 +48,7 @@ impl Incomplete {
                 format!("{file} is missing or truncated"),
             )
         }));
-        limit_checks(&mut checks, demands.evidence());
+        limit_checks(&mut checks, &mut anomalies, demands.evidence());
         let mut judgement = Judgement::new(checks, anomalies, coverage);
         let Some(recorded) = &self.verdict else {
             return judgement;
@@ -93,11 +95,13 @@ impl Incomplete {
             if let Some((mut anomaly, name)) = anomaly.cloned().zip(CheckName::parse(&check.name))
                 && (name == CheckName::Converges || self.unfounded.contains(&name))
                 && name != CheckName::Integrity
-                && EvidenceLevel::of_check(&check.name) <= demands.evidence()
             {
                 let (demand, failure) = match name {
                     CheckName::Converges => (demands.against(Allows::Divergence), CheckStatus::Violation),
-                    _ => (demands.source(name), locks::failure(name)),
+                    _ => (
+                        demands.source(name),
+                        workloads::failure(name).unwrap_or(CheckStatus::Violation),
+                    ),
                 };
                 if anomaly.allowed && demand.is_some() {
                     (anomaly.allowed, anomaly.demand, check.status) = (false, demand, failure);
@@ -112,27 +116,14 @@ impl Incomplete {
 }
 
 /// A run that was killed has no timeline, so the causes of its anomalies are unknown.
-pub(super) fn doubt_without_timeline(
-    scenario: &Scenario,
-    context: CheckContext<'_>,
-    checks: &mut [Check],
-    anomalies: &mut Vec<Anomaly>,
-) {
-    if !context.timeline.events.samples.is_empty()
-        || !context
-            .demands
-            .tighten(context.guarantees)
-            .needs_causes(scenario.cuts_power())
-    {
-        return;
-    }
-    anomalies.clear();
-    for check in checks.iter_mut().filter(|check| is_violation(check)) {
-        check.status = CheckStatus::Inconclusive;
-        check.detail.insert_str(
-            0,
-            "without a timeline, it is unknown whether the manual allows this: ",
-        );
+pub(super) fn doubt_without_timeline(run: Run<'_>, judged: &mut Judged) {
+    let guarantees = run.context.demands.tighten(run.context.guarantees);
+    if run.record.samples.is_empty() && guarantees.needs_causes(run.scenario.cuts_power()) {
+        judged.anomalies.clear();
+        for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
+            let why = "without a timeline, it is unknown whether the manual allows this";
+            (check.status, check.detail) = (CheckStatus::Inconclusive, format!("{why}: {}", check.detail));
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Limits a verdict to a level of evidence.
 
-use record::{Check, CheckName, CheckStatus, EvidenceLevel};
+use record::{Anomaly, Check, CheckName, CheckStatus, EvidenceLevel};
 
 use checker::Options;
 use checker::history::History;
@@ -12,10 +12,12 @@ pub(crate) fn limit_history(history: &mut History, options: &Options, level: Evi
     (had_indexes && options.index_order).then(|| left_out(CheckName::IndexOrder.as_str()))
 }
 
-/// Replaces the results of the checks that need more than this level.
-pub(crate) fn limit_checks(checks: &mut [Check], level: EvidenceLevel) {
+/// Replaces the results of the checks that need more than this level. A check that is left out finds no anomaly.
+pub(crate) fn limit_checks(checks: &mut [Check], anomalies: &mut Vec<Anomaly>, level: EvidenceLevel) {
+    let is_judged = |check: &String| EvidenceLevel::of_check(check) <= level;
+    anomalies.retain(|anomaly| anomaly.checks.is_empty() || anomaly.checks.iter().any(is_judged));
     for check in checks {
-        if EvidenceLevel::of_check(&check.name) <= level {
+        if is_judged(&check.name) {
             continue;
         }
         *check = if check.name == CheckName::Online {
@@ -78,7 +80,7 @@ mod tests {
                     CheckName::Linearizable.check(CheckStatus::Pass, String::new()),
                     name.check(status, String::new()),
                 ];
-                limit_checks(&mut checks, level);
+                limit_checks(&mut checks, &mut Vec::new(), level);
                 let verdict = checker::verdict(checks);
                 assert_eq!(verdict.outcome, expected, "{name} at {level}");
                 assert!(verdict.reason.contains(name.as_str()), "{}", verdict.reason);

@@ -9,14 +9,13 @@ mod answers;
 mod company;
 mod consequences;
 mod copied;
-mod damage;
 mod deadlines;
 mod evidence;
 mod exploration;
+mod faults;
 pub(crate) mod folder;
 mod latency;
 mod liveness;
-mod locks;
 pub(crate) mod node_reads;
 mod nodes;
 mod observations;
@@ -24,8 +23,6 @@ mod partitions;
 mod periods;
 mod reason;
 mod run_record;
-mod standing;
-mod transactions;
 mod validity;
 mod wait;
 
@@ -36,16 +33,12 @@ mod record_tests;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checker::Options;
 use checker::history::History;
 use record::transaction::Isolation;
-use record::{
-    Anomaly, Check, CheckName, CheckStatus, Event, EventKind, FaultWindow, Function, Halt, Nanos, NodeSample,
-    Outcome, Phase,
-};
+use record::{Check, CheckName, CheckStatus, Halt, Outcome};
 use stores::declared::Adapter;
 
 pub(crate) use self::adapter::ClientBreak;
@@ -56,25 +49,21 @@ pub(crate) use self::deadlines::{CONVERGE_TIMEOUT, Deadlines};
 use self::evidence::limit_checks;
 pub(crate) use self::evidence::limit_history;
 pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
+pub(crate) use self::faults::replicas;
+use self::faults::with_timeline;
 pub(crate) use self::liveness::shards::ShardWait;
-pub(crate) use self::locks::has_enough_lock_operations;
 pub(crate) use self::nodes::{have_converged, invariants};
-use self::nodes::{invariant_checks, node_checks};
 pub(crate) use self::observations::has_enough_observations;
 pub(crate) use self::periods::finding_periods;
 pub(crate) use self::reason::Judgement;
 pub(crate) use self::run_record::{LoadPeriod, RunRecord};
-pub(crate) use self::transactions::has_enough_commits;
 pub(crate) use self::wait::{Round, Wait};
-use crate::analysis::coverage;
-use crate::analysis::history::{self, CheckContext, Guarded};
-use crate::analysis::recovery::{self, Leaders};
-use crate::analysis::timeline::{Events, Judged, Timeline};
+use crate::analysis::history::{self, CheckContext, Guarded, corrupt_reads};
+use crate::analysis::timeline::Judged;
 use crate::analysis::writes::Writes;
-use crate::fault::{Availability, InjectedFault, PlannedFault, Process};
-use crate::scenario::{LostWrites, Scenario, Target};
-use crate::store::{Assumption, Guarantees};
-use crate::testbed::{evidence_of, neutral_evidence};
+use crate::analysis::{Period, coverage};
+use crate::scenario::{LostWrites, Scenario};
+use crate::workloads::{KINDS, Rules};
 
 /// What `chaos check` can ask of the checkers beside the scenario. A run uses the defaults.
 #[derive(Default)]
@@ -85,267 +74,106 @@ pub(crate) struct CheckOptions {
     pub(crate) isolation: Option<Isolation>,
 }
 
-/// What several checks derive from the record.
-struct Measured {
-    phases: Vec<Phase>,
-    writes: Writes,
-    availability: Availability,
+/// A record with its timeline.
+#[derive(Clone, Copy)]
+struct Run<'a> {
+    scenario: &'a Scenario,
+    record: &'a RunRecord,
+    writes: &'a Writes,
+    context: CheckContext<'a>,
 }
 
 /// Runs all checks. It also notes in each fault window what the fault has cost, which changes no later verdict of this record.
 pub(crate) fn judge(scenario: &Scenario, record: &mut RunRecord, options: &CheckOptions) -> Judgement {
-    let guarantees = &scenario.guarantees(&record.settings_in_force);
-    let nodes = &replicas(&record.nodes, guarantees, &record.samples);
-    let measured = &measure(scenario, nodes, record);
-    let record = &*record;
-    let effects = record.effects(scenario);
-    let events = Events {
-        faults: &record.windows,
-        effects: &effects,
-        samples: &record.samples,
-        replicas: nodes,
-    };
-    let (demands, has_shards) = (&scenario.demands, scenario.cluster.target.has_shards());
-    let context = CheckContext {
-        guarantees,
-        demands,
-        timeline: &Timeline::new(events, guarantees, demands, has_shards),
-    };
-    let (Guarded { judged, notes, .. }, coverage) =
-        history_checks(scenario, record, context, &options.history);
-    let Judged {
-        mut checks,
-        mut anomalies,
-    } = judged;
-    let of_history = checks.len();
-    match &record.incomplete {
-        None => cluster_checks(scenario, record, measured, context, &mut checks, &mut anomalies),
-        Some(_) => copied::doubt_without_timeline(scenario, context, &mut checks, &mut anomalies),
-    }
-    let (of_history, of_cluster) = checks.split_at_mut(of_history);
-    consequences::withdraw(scenario, record, measured, context, of_history, of_cluster);
-    locks::judge(
-        scenario,
-        record,
-        &measured.writes,
-        context,
-        &mut checks,
-        &mut anomalies,
-    );
-    let run = transactions::RunFacts {
-        is_cut_short: record.halt.is_some() || record.interrupted,
-        model: options.isolation,
-    };
-    transactions::judge(
-        scenario,
-        &record.transactions,
-        run,
-        context,
-        &mut checks,
-        &mut anomalies,
-    );
-    let level = scenario.demands.evidence();
-    let mut judgement = if let Some(incomplete) = &record.incomplete {
-        incomplete.conclude(checks, anomalies, coverage, &scenario.demands)
-    } else {
-        limit_checks(&mut checks, level);
-        Judgement::new(checks, anomalies, coverage)
-    };
-    judgement.explain_reads(scenario.workload.reads);
-    if record.incomplete.is_none() {
-        explain(scenario, record, &notes, &mut judgement);
-    }
-    judgement.name_evidence(level);
-    judgement.lead_with_loss();
-    if let Some(panic) = &record.panic {
-        judgement.report_panic(panic);
-    }
-    judgement
-}
-
-/// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.
-pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
-    let Some(needed) = guarantees.replicas else {
-        return nodes.to_vec();
-    };
-    let has_data = |node: &String| {
-        samples
-            .iter()
-            .any(|sample| sample.node == *node && sample.digest.is_some())
-    };
-    let (mut replicas, others): (Vec<String>, Vec<String>) = nodes.iter().cloned().partition(has_data);
-    let missing = needed.saturating_sub(replicas.len());
-    replicas.extend(others.into_iter().take(missing));
-    replicas
-}
-
-/// The members beside the `replicas`.
-fn without_data(scenario: &Scenario, replicas: &[String], record: &RunRecord) -> Vec<String> {
-    if scenario.guarantees(&record.settings_in_force).replicas.is_none() {
-        return Vec::new();
-    }
-    let members: BTreeSet<&String> = record.samples.iter().map(|sample| &sample.node).collect();
-    members
-        .into_iter()
-        .filter(|node| !replicas.contains(node))
-        .cloned()
-        .collect()
-}
-
-/// Measures the recovery from each fault.
-fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Measured {
-    let writes = Writes::from_events(&record.events);
-    let end = record.load.ended;
-    let faults = record.windows.iter().zip(&record.plan);
-    let faults = faults.map(|(window, planned)| InjectedFault {
-        window,
-        fault: &planned.kind,
-        first_side: None,
-    });
-    let mut faults: Vec<InjectedFault<'_>> = faults.collect();
-    for step in record.episodes.steps() {
-        if let Some(injected) = faults.get_mut(step.fault) {
-            injected.first_side = step.between.first().map(Vec::len);
+    with_timeline(scenario, record, |run| {
+        let (
+            Guarded {
+                mut judged, notes, ..
+            },
+            coverage,
+        ) = history_checks(run, &options.history);
+        match &run.record.incomplete {
+            None => judged.extend(cluster_checks(run, &judged)),
+            Some(_) => copied::doubt_without_timeline(run, &mut judged),
         }
-    }
-    let first_ack = |node: Option<&str>, from| match node {
-        None => writes.first_ack_from(from),
-        Some(node) => first_ack_at(&record.events, node, from),
-    };
-    let availability = Availability::new(
-        nodes,
-        &without_data(scenario, nodes, record),
-        scenario.tolerance(),
-        &faults,
-        &record.samples,
-        &first_ack,
-    );
-    let measured = Measured {
-        phases: validity::phases(&record.windows, record.load.started, end),
-        writes,
-        availability,
-    };
-    // Without the plan, the windows keep what the run has measured.
-    if record.incomplete.is_none() {
-        measure_faults(scenario, record, &measured);
-    }
-    measured
+        workload_checks(run, options.isolation, &mut judged);
+        let level = scenario.demands.evidence();
+        let mut judgement = if let Some(incomplete) = &run.record.incomplete {
+            incomplete.conclude(judged.checks, judged.anomalies, coverage, &scenario.demands)
+        } else {
+            limit_checks(&mut judged.checks, &mut judged.anomalies, level);
+            Judgement::new(judged.checks, judged.anomalies, coverage)
+        };
+        judgement.explain_reads(scenario.workload.reads);
+        if run.record.incomplete.is_none() {
+            explain(scenario, run.record, &notes, &mut judgement);
+        }
+        judgement.name_evidence(level);
+        judgement.lead_with_loss();
+        if let Some(panic) = &run.record.panic {
+            judgement.report_panic(panic);
+        }
+        judgement
+    })
 }
 
-/// When a node has first acknowledged a write after `from`.
-fn first_ack_at(events: &[Event], node: &str, from: Nanos) -> Option<Nanos> {
-    let acknowledgements = events.iter().filter(|event| {
-        event.kind == EventKind::Ok && event.f != Function::Read && event.node.as_deref() == Some(node)
-    });
-    acknowledgements
-        .map(|event| event.time)
-        .filter(|time| *time > from)
-        .min()
-}
-
-/// Gives each fault window its recovery, and the evidence that follows from the history and the samples.
-fn measure_faults(scenario: &Scenario, record: &mut RunRecord, measured: &Measured) {
-    for (window, observed) in record.windows.iter_mut().zip(&record.evidence_counts) {
-        window.evidence.truncate(*observed);
-    }
-    if record.is_external
-        && partitions::needs_majority(
-            &scenario.guarantees(&record.settings_in_force),
-            record.nodes.len(),
-        )
-    {
-        partitions::check(&mut record.windows, &record.plan, &record.nodes, &record.events);
-    }
-    // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
-    let throughput = if scenario.workload.groups.is_empty() {
-        &record.events[..]
-    } else {
-        &[]
+/// Adds the checks of the workloads beside the load.
+fn workload_checks(run: Run<'_>, isolation: Option<Isolation>, judged: &mut Judged) {
+    let record = run.record;
+    let stalls = record.stalls.iter().map(|stall| (stall.from, stall.to));
+    let stalls = stalls.map(|(from, until)| Period { from, until });
+    let rules = Rules {
+        plan: &run.scenario.workloads_held_to(isolation),
+        context: run.context,
+        writes: run.writes,
+        pauses: &Vec::from_iter(stalls.chain(record.shard_waits.iter().map(|wait| wait.period))),
+        ended: (record.halt.is_none() && !record.interrupted).then_some(record.load.ended),
+        rollbacks: &[],
+        demand: None,
     };
-    let shard_outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
-    recovery::measure(
-        &mut record.windows,
-        &|window| measured.availability.requires_progress(window),
-        throughput,
-        &measured.writes,
-        &shard_outages,
-        &record.samples,
-        record.load.ended,
-    );
-    // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
-    let has_terms = |(check, _): &(String, String)| *check != CheckName::OneLeaderPerTerm;
-    if scenario.cluster.target.assumes(Assumption::TermPerLeader)
-        && record.unsupported_checks.iter().all(has_terms)
-    {
-        // The probes change leaders too.
-        let probed = record.probes.last_round_from.unwrap_or(Nanos::MAX);
-        let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];
-        leaders_replaced(&mut record.windows, &record.plan, samples);
+    for kind in KINDS {
+        judged.extend(kind.judge(&record.histories, rules));
     }
 }
 
-/// Adds the checks of the nodes, the faults and the recoveries.
-fn cluster_checks(
-    scenario: &Scenario,
-    record: &RunRecord,
-    measured: &Measured,
-    context: CheckContext<'_>,
-    checks: &mut Vec<Check>,
-    anomalies: &mut Vec<Anomaly>,
-) {
-    let nodes = context.timeline.events.replicas;
-    checks.extend(observations::unobserved(scenario, record));
-    checks.extend(invariant_checks(scenario, record, context));
+/// The checks of the nodes, the faults and the recoveries.
+fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
+    let Run { scenario, record, .. } = run;
+    let (mut checks, mut anomalies) = (observations::unobserved(scenario, record), Vec::new());
+    checks.extend(nodes::invariant_checks(run));
     if let Some(comparison) = &record.comparison
         && scenario.checks.converges.deadline().is_some()
         && !record.ended_for_missing_key
     {
         let agreement = comparison.agreement(&record.convergence_deadline(scenario), &record.samples);
-        agreement
-            .limited_to(scenario.demands.evidence())
-            .judge(context, checks, anomalies);
+        checks.push(agreement.judge(run.context, &mut anomalies));
     }
-    checks.extend(node_checks(scenario, context, record));
+    checks.extend(nodes::node_checks(run));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
     let whole_load = record.has_whole_load();
-    if whole_load && !(record.windows.is_empty() && scenario.episodes.is_empty()) {
-        checks.push(validity::faults_effective(scenario, record));
-    }
     if whole_load {
-        checks.push(validity::traffic(
-            scenario,
-            record,
-            &measured.phases,
-            &measured.writes,
-        ));
+        checks.extend(validity::checks(run));
     }
     if whole_load && !record.interrupted {
-        checks.extend(liveness::checks(scenario, nodes, record, measured));
+        checks.extend(liveness::checks(run));
     } else if whole_load && !record.is_external {
         // A deadline that was missed before an interrupt stays missed. In an external cluster, the run may have been aborted instead.
-        let end = record.load.ended.min(record.interrupted_at.unwrap_or(Nanos::MAX));
-        let until_then = liveness::checks_until(scenario, nodes, record, measured, end).into_iter();
+        let end = record
+            .interrupted_at
+            .into_iter()
+            .fold(record.load.ended, u64::min);
+        let until_then = liveness::checks_until(run, end).into_iter();
         checks.extend(until_then.filter(|check| check.status == CheckStatus::Liveness));
     }
-    let unread = record
-        .node_reads
-        .judge(scenario, record)
-        .0
-        .filter(|_| !record.ended_for_missing_key);
-    let final_reads = unread.or_else(|| liveness::services::final_write(scenario, record, measured));
-    checks.extend(liveness::services::extend(
-        scenario,
-        nodes,
-        record,
-        measured,
-        final_reads,
-    ));
+    checks.extend(liveness::services::check(run));
     // An outage is the better reason, and makes operations slow too.
     if whole_load && !record.interrupted {
         checks.extend(latency::check(scenario, record));
     }
-    adapter::revise(scenario, record, checks);
+    adapter::revise(run, &of_history.checks, &mut checks);
+    consequences::withdraw(run, of_history, &mut checks);
+    Judged::new(checks, anomalies)
 }
 
 /// Adds the errors of the run and its notes, after those on its history.
@@ -401,95 +229,81 @@ fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> i
     fast_clock.into_iter().chain(company).chain(overdue)
 }
 
-/// The checks of the history that the scenario asks for.
-fn history_options(scenario: &Scenario, final_reads_from: Option<Nanos>, given: &Options) -> Options {
-    let lost = scenario.checks.lost_writes == LostWrites::None;
-    Options {
-        linearizable: scenario.checks.linearizable,
-        index_order: scenario.wants_fresh_answers(),
-        final_reads_from: given.final_reads_from.or(final_reads_from.filter(|_| lost)),
-        ..given.clone()
-    }
-}
-
-/// Checks the history of a run. Only the answers of a built-in client are trusted.
-fn judge_history(
-    scenario: &Scenario,
-    history: &History,
-    options: &Options,
-    context: CheckContext<'_>,
-) -> Guarded {
-    match scenario.cluster.target.file().and_then(Adapter::of) {
-        Some(adapter) => history::judge_guarded(history, options, context, &adapter),
-        None => history::judge(history, options, context).into(),
-    }
-}
-
-/// Checks of the history and the observations, and the [`coverage()`] of a pass.
-fn history_checks(
-    scenario: &Scenario,
-    record: &RunRecord,
-    context: CheckContext<'_>,
-    given: &Options,
-) -> (Guarded, Option<String>) {
-    let from = given.final_reads_from.or(record.final_reads_from);
-    let (mut guarded, coverage) = match History::new(&record.events) {
-        Ok(mut history) => {
-            let options = history_options(scenario, from, given);
-            let left_out = limit_history(&mut history, &options, scenario.demands.evidence());
-            let mut guarded = judge_history(scenario, &history, &options, context);
-            let answers = Answers {
-                observations: &record.observations,
-                answers: &record.answers,
-                final_reads_from: from,
-            };
-            let observed = answers.check(scenario, &history, context, &guarded.judged.checks);
-            guarded.judged.checks.extend(left_out.into_iter().chain(observed));
-            (guarded, coverage(&history, from))
-        }
+/// Checks of the history and the observations, and the [`coverage()`] of a pass. Only the answers of a built-in client are trusted.
+fn history_checks(run: Run<'_>, given: &Options) -> (Guarded, Option<String>) {
+    let Run {
+        scenario,
+        record,
+        context,
+        ..
+    } = run;
+    let mut history = match History::new(&record.events) {
+        Ok(history) => history,
         Err(error) => {
-            let checks = vec![
-                CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}")),
-            ];
-            let anomalies = Vec::new();
-            (Judged { checks, anomalies }.into(), None)
+            let invalid =
+                CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}"));
+            return (
+                Judged::new(vec![invalid, integrity(run, None, 0)], Vec::new()).into(),
+                None,
+            );
         }
     };
-    let damaged = record.load.load.integrity_errors + record.final_integrity_errors;
+    let final_reads_from = given.final_reads_from.or(record.final_reads_from);
+    let looks_for_losses =
+        scenario.checks.lost_writes == LostWrites::None || given.final_reads_from.is_some();
+    let options = Options {
+        linearizable: scenario.checks.linearizable,
+        index_order: scenario.wants_fresh_answers(),
+        final_reads_from: final_reads_from.filter(|_| looks_for_losses),
+        ..given.clone()
+    };
+    let left_out = limit_history(&mut history, &options, scenario.demands.evidence());
+    let mut guarded = match scenario.cluster.target.file().and_then(Adapter::of) {
+        Some(adapter) => history::judge_guarded(&history, &options, context, &adapter),
+        None => history::judge(&history, &options, context).into(),
+    };
+    let (observations, answers, checks) = (&record.observations, &record.answers, &mut guarded.judged.checks);
+    let observed = Answers {
+        observations,
+        answers,
+        final_reads_from,
+    }
+    .check(scenario, &history, context, checks);
+    checks.extend(left_out.into_iter().chain(observed));
+    checks.push(integrity(run, Some(&history), guarded.foreign_values));
+    (guarded, coverage(&history, final_reads_from))
+}
+
+/// Whether every value that was read had been written. So many `foreign` ones may have been misread, as the check `adapter` explains.
+fn integrity(run: Run<'_>, history: Option<&History>, foreign: u64) -> Check {
+    let damaged = run.record.load.load.integrity_errors + run.record.final_integrity_errors;
+    let returned = |reads, what: &str| format!("{} returned {what}", record::format::count(reads, "read"));
+    let unwritten = |reads| returned(reads, "a value that was never written to that key");
+    let are_of_suspects = || {
+        let corrupt = history.map(corrupt_reads).unwrap_or_default();
+        let mut reads = corrupt.iter();
+        !corrupt.is_empty()
+            && reads.all(|read| run.context.timeline.is_suspect(read.node.as_deref(), read.time))
+    };
     let (status, detail) = match damaged {
         0 => (
             CheckStatus::Pass,
             "every value read was intact and had been written to its key".to_owned(),
         ),
-        _ if damage::explains_corrupt_reads(record, context) => (
-            CheckStatus::Inconclusive,
-            record::format::count(damaged, "read")
-                + " returned a corrupt value from a damaged node; but the store does not promise to survive damage",
-        ),
+        _ if are_of_suspects() => {
+            let what =
+                "a corrupt value from a damaged node; but the store does not promise to survive damage";
+            (CheckStatus::Inconclusive, returned(damaged, what))
+        }
+        _ if damaged <= foreign => (CheckStatus::Inconclusive, unwritten(damaged)),
+        _ if foreign == 0 => (CheckStatus::Violation, unwritten(damaged)),
         // The anomaly does not count the texts that are in doubt either.
-        _ if (1..damaged).contains(&guarded.foreign_values) => (
-            CheckStatus::Violation,
-            format!(
-                "{} returned a value that was never written to that key, and {} more a text that the adapter may have misread",
-                record::format::count(damaged - guarded.foreign_values, "read"),
-                guarded.foreign_values
-            ),
-        ),
-        _ => (
-            // The check `adapter` explains these.
-            if damaged <= guarded.foreign_values {
-                CheckStatus::Inconclusive
-            } else {
-                CheckStatus::Violation
-            },
-            record::format::count(damaged, "read") + " returned a value that was never written to that key",
-        ),
+        _ => {
+            let more = format!(", and {foreign} more a text that the adapter may have misread");
+            (CheckStatus::Violation, unwritten(damaged - foreign) + &more)
+        }
     };
-    guarded
-        .judged
-        .checks
-        .push(CheckName::Integrity.check(status, detail));
-    (guarded, coverage)
+    CheckName::Integrity.check(status, detail)
 }
 
 /// The violation that stopped the run.
@@ -509,30 +323,4 @@ fn online_check(halt: &Halt) -> Check {
         _ => CheckStatus::Violation,
     };
     CheckName::Online.check(status, detail)
-}
-
-/// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
-fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples: &[NodeSample]) {
-    let leaders = Leaders::from_samples(samples);
-    let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
-    for (window, fault) in windows.iter_mut().zip(plan) {
-        if fault.target != Target::Leader || fault.kind.node_effects().process != Process::Ends {
-            continue;
-        }
-        let Some(injected) = window.injected else { continue };
-        let next = begins.iter().copied().filter(|begin| *begin > injected).min();
-        // A leader that is stopped hands over first, so its successor may be seen before the fault is confirmed.
-        window.evidence.push(match leaders.next(window.injecting) {
-            // The next fault may have caused the change of leader.
-            Some(leader) if next.is_some_and(|next| leader.at > next) => neutral_evidence(format!(
-                "{} leads in term {}, but only after another fault began",
-                leader.node, leader.term
-            )),
-            Some(leader) => evidence_of(
-                true,
-                format!("{} leads in term {} after the fault", leader.node, leader.term),
-            ),
-            None => evidence_of(false, "no leader of a later term was observed".to_owned()),
-        });
-    }
 }

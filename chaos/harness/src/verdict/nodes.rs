@@ -1,4 +1,4 @@
-//! The checks of the nodes themselves: their invariants, their convergence, their crashes, and the damage that they have read.
+//! The checks of the nodes themselves: their invariants, their convergence and their crashes.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -6,28 +6,21 @@ use std::time::Duration;
 use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
-use super::{RunRecord, damage, reason};
-use crate::analysis::history::{CheckContext, is_violation};
-use crate::fault::{Data, PlannedFault};
+use super::{Run, reason, validity};
+use crate::analysis::history::is_violation;
+use crate::analysis::timeline::Timeline;
 use crate::node::Cause;
 use crate::scenario::Scenario;
 use crate::store::Assumption;
-use crate::testbed::{RunErrors, Stall, stalled, unreported_damage};
+use crate::testbed::{RunErrors, Stall, stalled};
 
 /// Checks the invariants of Raft. A node that may lose unsynced data may break them across such a loss, but at no other time.
-pub(super) fn invariant_checks(
-    scenario: &Scenario,
-    record: &RunRecord,
-    context: CheckContext<'_>,
-) -> Vec<Check> {
-    let samples = damage::binding_samples(record, context);
-    let judge = |samples: &[NodeSample]| judge_samples(scenario, record, samples);
+pub(super) fn invariant_checks(run: Run<'_>) -> Vec<Check> {
+    let (context, samples) = (run.context, binding_samples(run.context.timeline));
+    let judge = |samples: &[NodeSample]| judge_samples(run, samples);
     let mut checks = judge(&samples);
-    if !checks.iter().any(is_violation) {
-        return checks;
-    }
     let losses = &context.timeline.unsynced_losses;
-    if losses.is_empty() {
+    if losses.is_empty() || !checks.iter().any(is_violation) {
         return checks;
     }
     // The samples of one node or of all, between the losses that concern them.
@@ -44,7 +37,7 @@ pub(super) fn invariant_checks(
             .filter(is_violation)
             .collect()
     };
-    let scopes = context.timeline.events.replicas.iter().map(Some).chain([None]);
+    let scopes = context.timeline.replicas.iter().map(Some).chain([None]);
     let within: Vec<Check> = scopes.flat_map(violations).collect();
     for check in checks.iter_mut().filter(|check| is_violation(check)) {
         let demand = CheckName::parse(&check.name).and_then(|name| context.demands.source(name));
@@ -55,52 +48,50 @@ pub(super) fn invariant_checks(
     checks
 }
 
+/// The samples that the invariants apply to. A damaged node may have another digest. Unless its store has to survive damage, it may also
+/// have forgotten its term and its index.
+fn binding_samples<'a>(timeline: &Timeline<'a>) -> Cow<'a, [NodeSample]> {
+    let mut samples = Cow::Borrowed(timeline.samples);
+    for (number, sample) in timeline.samples.iter().enumerate() {
+        if timeline.damage.covers(&sample.node, sample.time) {
+            let binding = &mut samples.to_mut()[number];
+            (binding.digest, binding.compared) = (None, None);
+            if !timeline.must_survive_damage {
+                *binding = NodeSample::bare(&sample.node, sample.time, Role::Unreachable);
+            }
+        }
+    }
+    samples
+}
+
 /// Checks of convergence and of node crashes.
-pub(super) fn node_checks(scenario: &Scenario, context: CheckContext<'_>, record: &RunRecord) -> Vec<Check> {
+pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
+    let (scenario, record, timeline) = (run.scenario, run.record, run.context.timeline);
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.comparison.is_none())
         .filter(|_| scenario.cluster.target.assumes(Assumption::ExactSamples));
-    let replicas = record.awaited(record.errors.damage.sound(context.timeline.events.replicas));
-    if settled.is_some() && replicas.len() < context.timeline.events.replicas.len().min(2) {
-        checks.push(CheckName::Converges.check(
-            CheckStatus::Skipped,
-            "fewer than two nodes serve data that was not damaged".to_owned(),
-        ));
+    let replicas = record.awaited(timeline.damage.sound(timeline.replicas));
+    if settled.is_some() && replicas.len() < timeline.replicas.len().min(2) {
+        let why = "fewer than two nodes serve data that was not damaged";
+        checks.push(CheckName::Converges.check(CheckStatus::Skipped, why.to_owned()));
     } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
         let converges = convergence_check(record.is_external);
         // The nodes need not get back to an index that they were allowed to lose.
-        let last_loss = context
-            .timeline
-            .unsynced_losses
-            .iter()
-            .map(|(at, _)| *at)
-            .max()
-            .unwrap_or(0);
-        let since = record.samples.partition_point(|sample| sample.time < last_loss);
+        let last_loss = timeline.unsynced_losses.iter().map(|(at, _)| *at).max();
+        let since = record
+            .samples
+            .partition_point(|sample| Some(sample.time) < last_loss);
         let mut samples = Cow::Borrowed(&record.samples[since..]);
         // Damage may have changed the index that a node reports.
-        for damaged in context
-            .timeline
-            .events
-            .replicas
-            .iter()
-            .filter(|node| !replicas.contains(node))
-        {
+        for damaged in timeline.replicas.iter().filter(|node| !replicas.contains(node)) {
             samples.to_mut().retain(|sample| sample.node != *damaged);
         }
         checks.push(converges(&samples, &replicas, from, within.as_nanos() as Nanos));
     }
     checks.push(crash_check(&record.errors, &record.stalls));
-    checks.extend(damage_noticed(record).map(|check| {
-        if scenario.cluster.target.injects_own_faults() {
-            check
-        } else {
-            let why = "only the reference store reports damage in a known way";
-            CheckName::DamageNoticed.check(CheckStatus::Skipped, why.to_owned())
-        }
-    }));
+    checks.extend(validity::damage_noticed(scenario, record));
     checks
 }
 
@@ -212,23 +203,6 @@ fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos
     CheckName::Converges.check(CheckStatus::Skipped, detail)
 }
 
-/// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
-pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
-    let causes_damage = |fault: &&PlannedFault| fault.kind.node_effects().data == Data::Damaged;
-    let count = record.plan.iter().filter(causes_damage).count();
-    let (status, detail) = match &record.unreported_damage[..] {
-        [] => (
-            CheckStatus::Pass,
-            "every node that read corrupted data reported it".to_owned(),
-        ),
-        nodes => {
-            let sentences = Vec::from_iter(nodes.iter().map(|node| unreported_damage(node)));
-            (CheckStatus::Violation, sentences.join("; "))
-        }
-    };
-    (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
-}
-
 /// Whether a run can stop waiting for its nodes, whose load ended at `from`.
 pub(crate) fn have_converged(
     samples: &[NodeSample],
@@ -252,14 +226,11 @@ pub(crate) fn invariants(scenario: &Scenario, unsupported_checks: &[(String, Str
 }
 
 /// The result of each invariant for these samples of a run.
-pub(super) fn judge_samples(scenario: &Scenario, record: &RunRecord, samples: &[NodeSample]) -> Vec<Check> {
-    let mut checks = invariants(scenario, &record.unsupported_checks).judge(samples);
+pub(super) fn judge_samples(run: Run<'_>, samples: &[NodeSample]) -> Vec<Check> {
+    let unsupported = &run.record.unsupported_checks;
+    let mut checks = invariants(run.scenario, unsupported).judge(samples);
     for check in &mut checks {
-        if let Some((_, why)) = record
-            .unsupported_checks
-            .iter()
-            .find(|(name, _)| *name == check.name)
-        {
+        if let Some((_, why)) = unsupported.iter().find(|(name, _)| *name == check.name) {
             check.detail.clone_from(why);
         }
     }

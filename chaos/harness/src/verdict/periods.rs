@@ -6,7 +6,7 @@ use checker::history::History;
 use record::{AnomalyKind, CheckName, CheckStatus, Nanos};
 use reports::internal::{FindingPeriods, PeriodKind};
 
-use super::{Judgement, RunRecord, liveness, measure, replicas};
+use super::{Judgement, RunRecord, liveness, with_timeline};
 use crate::scenario::Scenario;
 
 /// Lost writes that were acknowledged at most this far apart belong to one period.
@@ -21,10 +21,7 @@ pub(crate) fn finding_periods(
     let mut periods = FindingPeriods::default();
     let (checks, is_whole) = (&judgement.verdict.checks, record.incomplete.is_none());
     let overdue = if is_whole && checks.iter().any(|check| check.status == CheckStatus::Liveness) {
-        let guarantees = scenario.guarantees(&record.settings_in_force);
-        let nodes = replicas(&record.nodes, &guarantees, &record.samples);
-        let measured = measure(scenario, &nodes, record);
-        liveness::overdue_periods(scenario, &nodes, record, &measured)
+        with_timeline(scenario, record, liveness::overdue_periods)
     } else {
         BTreeMap::new()
     };

@@ -9,7 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use record::transaction::{Step, TransactionEvent};
-use record::{Change, Observation, Role, ScanAnswer, Value};
+use record::{Change, Event, EventKind, Function, Nanos, Observation, Role, ScanAnswer, Value};
 use reports::internal::open_run;
 use stores::store::Allows;
 
@@ -17,8 +17,9 @@ use super::folder::{SavedRun, Terms};
 use super::*;
 use crate::analysis::history::{FIRST_STRONG_READER, shown_at};
 use crate::fault::tests::window;
-use crate::locks::{LockOperation, LockOutcome};
-use crate::transactions::Transaction;
+use crate::store::Assumption;
+use crate::workloads::locks::{LockOperation, LockOutcome, Verb};
+use crate::workloads::transactions::Transaction;
 
 const SECOND: Nanos = 1_000_000_000;
 /// The time from one planted operation to the next.
@@ -70,7 +71,7 @@ impl Bug {
                 Bug::StaleRead => scenario.checks.linearizable,
                 Bug::LostUpdate => scenario.checks.linearizable && !guarantees.allows(Allows::LostUpdates),
                 Bug::CircularInformationFlow => scenario.workload.transactions.is_some(),
-                Bug::TwoHolders => scenario.locks().is_some(),
+                Bug::TwoHolders => scenario.workload.locks.is_some(),
                 Bug::InventedValueInScan => {
                     scenario.cluster.target.assumes(Assumption::ExactSamples)
                         && guarantees.allowances.is_empty()
@@ -91,11 +92,12 @@ impl Bug {
         match self {
             Bug::StaleRead => operations.extend([(Function::Write, one("b")), (Function::Read, one("a"))]),
             Bug::LostUpdate => operations.extend([swap("b"), swap("c")]),
-            Bug::CircularInformationFlow => record.transactions.extend([
+            Bug::CircularInformationFlow => record.histories.transactions.extend([
                 reads_the_other(PROCESS, ["planted-x", "planted-y"], node, at),
                 reads_the_other(PROCESS + 1, ["planted-y", "planted-x"], node, at),
             ]),
             Bug::TwoHolders => record
+                .histories
                 .locks
                 .extend([grant("a", node, at), grant("b", node, at + 2 * STEP)]),
             Bug::InventedValueInScan => record.observations.push(Observation::Scan(ScanAnswer {
@@ -132,8 +134,11 @@ impl Bug {
             });
         }
         record.events.sort_by_key(|event| event.time);
-        record.transactions.sort_by_key(|one| one.invocation.time);
-        record.locks.sort_by_key(|one| one.invoked);
+        record
+            .histories
+            .transactions
+            .sort_by_key(|one| one.invocation.time);
+        record.histories.locks.sort_by_key(|one| one.invoked);
     }
 }
 
@@ -159,7 +164,7 @@ fn reads_the_other(process: u64, [own, other]: [&str; 2], node: &str, at: Nanos)
 fn grant(owner: &str, node: &str, at: Nanos) -> LockOperation {
     LockOperation {
         client: 0,
-        f: Function::Acquire,
+        f: Verb::Acquire,
         name: KEY.to_owned(),
         owner: owner.to_owned(),
         node: node.to_owned(),

@@ -20,12 +20,11 @@ use super::{ClientBreak, Deadlines, ShardWait};
 use crate::analysis::Period;
 use crate::fault::episode::Series;
 use crate::fault::{FaultRunner, PlannedFault};
-use crate::locks::LockOperation;
 use crate::panics::Panic;
 use crate::scenario::Scenario;
 use crate::store::Settings;
 use crate::testbed::{Deviation, RunErrors, Stall};
-use crate::transactions::Transaction;
+use crate::workloads::Histories;
 
 /// The load of a run, with its period.
 #[derive(Default, Serialize, Deserialize)]
@@ -55,9 +54,7 @@ pub(crate) struct RunRecord {
     #[serde(skip)]
     pub(crate) answers: Vec<Answer>,
     #[serde(skip)]
-    pub(crate) locks: Vec<LockOperation>,
-    #[serde(skip)]
-    pub(crate) transactions: Vec<Transaction>,
+    pub(crate) histories: Histories,
     pub(crate) load: LoadPeriod,
     #[serde(skip)]
     pub(crate) windows: Vec<FaultWindow>,

@@ -2,15 +2,18 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{CheckStatus, Observation, Outcome, Role, ScanAnswer};
+use record::{CheckStatus, FaultWindow, Nanos, NodeSample, Observation, Outcome, Role, ScanAnswer};
 
-use super::nodes::{crash_check, damage_noticed};
+use super::faults::{first_served_by, leaders_replaced};
+use super::nodes::{crash_check, node_checks};
+use super::validity::damage_noticed;
 use super::*;
 use crate::cluster::ClusterError;
 use crate::fault::tests::window;
 use crate::node::Cause;
 use crate::scenario::Demands;
-use crate::testbed::{FailedNode, FailureKind, RunErrors, Stall};
+use crate::store::Guarantees;
+use crate::testbed::{FailedNode, FailureKind, RunErrors, Stall, evidence_of};
 
 fn scenario(faults: &str) -> Scenario {
     let text = format!(
@@ -105,9 +108,12 @@ fn a_note_changes_only_the_reason() {
 fn unreported_corruption_is_a_violation() {
     let scenario = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);
-    assert_eq!(damage_noticed(&record).unwrap().status, CheckStatus::Pass);
+    assert_eq!(
+        damage_noticed(&scenario, &record).unwrap().status,
+        CheckStatus::Pass
+    );
     record.unreported_damage = vec!["n1".to_owned()];
-    let check = damage_noticed(&record).unwrap();
+    let check = damage_noticed(&scenario, &record).unwrap();
     assert_eq!(
         (check.status, check.detail),
         (
@@ -134,20 +140,8 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
     let mut converge = |is_external| {
-        let (guarantees, demands) = (&Guarantees::linearizable(), &Demands::default());
-        let events = Events {
-            faults: &[],
-            effects: &[],
-            samples: &record.samples,
-            replicas: &nodes,
-        };
-        let context = CheckContext {
-            guarantees,
-            demands,
-            timeline: &Timeline::new(events, guarantees, demands, false),
-        };
-        record.is_external = is_external;
-        let checks = node_checks(&scenario, context, &record);
+        (record.is_external, record.nodes) = (is_external, nodes.to_vec());
+        let checks = with_timeline(&scenario, &mut record, node_checks);
         let check = checks.iter().find(|check| check.name == "converges");
         check.unwrap().status == CheckStatus::Pass
     };
@@ -241,7 +235,7 @@ fn a_run_in_which_most_operations_were_never_sent_says_so_and_is_judged() {
     record.load.load.counts.ok = 745;
     for (unsent, has_note) in [(745, false), (5300, true)] {
         record.load.load.counts.unsent = unsent;
-        let check = validity::traffic(&scenario, &record, &[], &Writes::default());
+        let check = validity::traffic(&scenario, &record, &Writes::default());
         assert_eq!(check.status, CheckStatus::Pass, "{}", check.detail);
         assert_eq!(validity::unsent_load(&record, &[check]).is_some(), has_note);
     }
@@ -378,6 +372,69 @@ fn only_a_suspect_node_may_return_a_corrupt_value() {
 }
 
 #[test]
+fn a_watch_may_be_behind_only_if_a_suspect_node_has_sent_its_last_message() {
+    const SECOND: Nanos = 1_000_000_000;
+    for (senders, expected) in [
+        (["n2", "n1"], CheckStatus::Inconclusive),
+        (["n1", "n2"], CheckStatus::Liveness),
+    ] {
+        let misses_a_write = |record: &mut RunRecord| {
+            record.plan = scenario("- disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }").expand();
+            record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
+            record.samples = vec![NodeSample::bare("n3", 0, Role::Leader)];
+            for index in 1..=3 {
+                let (time, value) = ((4 + index) * SECOND, index.to_string());
+                record.events.extend([("invoke", time), ("ok", time + 1)].map(|(kind, time)| {
+                    let event = serde_json::json!({
+                        "process": 0, "type": kind, "f": "write", "key": "k", "value": value, "time": time, "node": "n3"
+                    });
+                    serde_json::from_str::<record::Event>(&event.to_string()).unwrap()
+                }));
+                record
+                    .observations
+                    .extend(senders.get(index as usize - 1).map(|node| {
+                        Observation::Watch(record::WatchMessage {
+                            watch: 0,
+                            prefix: String::new(),
+                            time: time + 2,
+                            node: (*node).to_owned(),
+                            from: index,
+                            index,
+                            changes: vec![record::Change {
+                                key: "k".to_owned(),
+                                value: Some(value),
+                                index,
+                            }],
+                        })
+                    }));
+            }
+            record.final_reads_from = Some(20 * SECOND);
+        };
+        let status = with_damage(CheckName::Watches, false, misses_a_write);
+        assert_eq!(status, expected, "{senders:?}");
+    }
+}
+
+#[test]
+fn a_node_serves_again_once_it_acknowledges_a_newer_write_or_returns_its_value() {
+    let event = |time: Nanos, kind: &str, f: &str, value: &str, node: &str| {
+        let event = serde_json::json!({ "process": 0, "type": kind, "f": f, "key": "k", "value": value, "time": time, "node": node });
+        serde_json::from_str(&event.to_string()).unwrap()
+    };
+    let events = [
+        event(1, "invoke", "write", "old", "n2"),
+        event(2, "ok", "write", "old", "n2"),
+        event(11, "invoke", "write", "new", "n2"),
+        event(12, "ok", "read", "old", "n1"),
+        event(13, "ok", "write", "new", "n2"),
+        event(14, "ok", "read", "new", "n1"),
+        event(15, "ok", "read", "old", "n3"),
+    ];
+    let served = ["n1", "n2", "n3"].map(|node| first_served_by(&events, node, 10));
+    assert_eq!(served, [Some(14), Some(13), None]);
+}
+
+#[test]
 fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
     const SECOND: Nanos = 1_000_000_000;
     let nodes = ["n1", "n2", "n3"].map(str::to_owned);
@@ -465,9 +522,10 @@ fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
             .map(|node| NodeSample::bare(node, 0, Role::Follower))
             .collect();
         record.windows = vec![window(targets, 3000, 4000)];
-        let availability = measure(&scenario, &members[..3], &mut record).availability;
+        record.nodes = members.to_vec();
+        with_timeline(&scenario, &mut record, |_| ());
         assert_eq!(
-            availability.requires_progress(&record.windows[0]),
+            record.windows[0].recovery.progress_required,
             Some(has_quorum),
             "{fault}: {targets:?}"
         );

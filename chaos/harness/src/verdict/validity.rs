@@ -1,12 +1,15 @@
-//! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
+//! The checks of the faults themselves: they took effect, and the nodes and the clients could notice them.
 
 use record::format::count_all;
-use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
+use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos, Phase};
 
-use super::RunRecord;
+use super::{Run, RunRecord};
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
+use crate::fault::Data;
 use crate::scenario::{Checks, Scenario, Span};
+use crate::testbed::unreported_damage;
+use crate::workloads;
 
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
 pub(super) const PHASE_WRITES_MIN: usize = 10;
@@ -21,22 +24,31 @@ const TAIL_MAX: Nanos = 500_000_000;
 /// Assumed length of faults that are over at once, such as a reset.
 const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
+/// The checks of a run whose load has run to its end.
+pub(super) fn checks(run: Run<'_>) -> impl Iterator<Item = Check> {
+    let Run { scenario, record, .. } = run;
+    let has_faults = !(record.windows.is_empty() && scenario.episodes.is_empty());
+    let effective = has_faults.then(|| faults_effective(scenario, record));
+    effective
+        .into_iter()
+        .chain([traffic(scenario, record, run.writes)])
+}
+
 /// Whether the history was checked to its end without a violation, and all that is undecided is whether the store was in time.
 pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
     use CheckName::{
-        CatchesUp, ElectionsEnd, FaultsEffective, Latency, LockExpiry, NodesServe, RecoversWithin,
-        RequestsFinish, ServesClients,
+        CatchesUp, ElectionsEnd, FaultsEffective, Latency, NodesServe, RecoversWithin, RequestsFinish,
+        ServesClients,
     };
     let is_about_time = |check: &Check| match CheckName::parse(&check.name) {
         Some(
-            RecoversWithin | ServesClients | NodesServe | RequestsFinish | CatchesUp | ElectionsEnd
-            | LockExpiry | Latency,
+            RecoversWithin | ServesClients | NodesServe | RequestsFinish | CatchesUp | ElectionsEnd | Latency,
         ) => true,
         // A missed deadline has ended the episodes early.
         Some(FaultsEffective) => {
             record.missed_wait().is_some() && record.windows.iter().any(|window| window.doubt().is_none())
         }
-        _ => false,
+        name => name.and_then(workloads::failure) == Some(CheckStatus::Liveness),
     };
     let is_open = |check: &Check| match check.status {
         CheckStatus::Violation => true,
@@ -91,6 +103,32 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
     CheckName::FaultsEffective.check(status, detail + &episodes)
 }
 
+/// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
+pub(super) fn damage_noticed(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
+    let unreported = Vec::from_iter(
+        record
+            .unreported_damage
+            .iter()
+            .map(|node| unreported_damage(node)),
+    );
+    let (status, detail) = if !scenario.cluster.target.injects_own_faults() {
+        (
+            CheckStatus::Skipped,
+            "only the reference store reports damage in a known way".to_owned(),
+        )
+    } else if unreported.is_empty() {
+        (
+            CheckStatus::Pass,
+            "every node that read corrupted data reported it".to_owned(),
+        )
+    } else {
+        (CheckStatus::Violation, unreported.join("; "))
+    };
+    let mut faults = record.plan.iter();
+    let has_damage = faults.any(|fault| fault.kind.node_effects().data == Data::Damaged);
+    has_damage.then(|| CheckName::DamageNoticed.check(status, detail))
+}
+
 /// Why the episodes of a scenario have not tested what they should.
 fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> {
     if let Some(wait) = record.missed_wait() {
@@ -111,7 +149,7 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
 }
 
 /// Whether there was enough traffic before, during and after the faults.
-pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
+pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) -> Check {
     let counts = record.load.load.counts;
     let mut required = scenario
         .checks
@@ -128,6 +166,7 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
             record::format::count(counts.ok, "operation")
         ));
     }
+    let phases = phases(record);
     let silent = phases.iter().filter(|phase| {
         // A paced load does not go on after a fault that ends with it, but its last operations take a moment.
         let is_tail = record.deadlines.is_some() && phase.name == AFTER && phase.end - phase.start < TAIL_MAX;
@@ -235,19 +274,12 @@ fn join_reasons(reasons: Vec<String>) -> String {
 }
 
 /// The phases before, during and after the faults. Empty phases are left out.
-pub(super) fn phases(windows: &[FaultWindow], begin: Nanos, end: Nanos) -> Vec<Phase> {
-    let first = windows
-        .iter()
-        .map(|window| window.injecting)
-        .min()
-        .unwrap_or(end)
-        .clamp(begin, end);
-    let last = windows
-        .iter()
-        .filter_map(|window| window.healed)
-        .max()
-        .unwrap_or(end)
-        .clamp(first, end);
+pub(super) fn phases(record: &RunRecord) -> Vec<Phase> {
+    let (windows, begin, end) = (record.windows.iter(), record.load.started, record.load.ended);
+    let first = windows.clone().map(|window| window.injecting).min();
+    let first = first.unwrap_or(end).clamp(begin, end);
+    let last = windows.filter_map(|window| window.healed).max();
+    let last = last.unwrap_or(end).clamp(first, end);
     let edges = [
         ("before", begin, first),
         (DURING, first, last),

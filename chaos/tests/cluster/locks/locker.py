@@ -1,6 +1,7 @@
 """One node with keys and locks in its memory: locker.py PORT BUG.
 
-The bugs `early`, `token`, `stuck` and `late` spare the locks that `chaos doctor` tries; `anyone-releases` does not.
+The bugs `early`, `token`, `stuck`, `late`, `idle-renewal` and `late-renewal` spare the locks that `chaos doctor` tries.
+`anyone-releases` and `short-renewal` do not.
 """
 
 import itertools
@@ -29,6 +30,11 @@ def execute(verb: str, key: str, text: str = "", ttl: float = 0) -> object:
     is_held = time.monotonic() < expiry
     if verb == "release":
         return is_held and (holder == text or "anyone-releases" in BUGS or has("late", 0)) and bool(locks.pop(key))
+    if verb == "renew":
+        is_own = is_held and holder == text
+        if is_own and not has("idle-renewal", 0):
+            locks[key] = text, time.monotonic() + ttl * (0.001 if "short-renewal" in BUGS else 1)
+        return is_own or (is_held and has("late-renewal", 0))
     if is_held:
         return False, None, holder
     locks[key] = text, time.monotonic() + ttl * (0.01 if has("early", 0) else 1000 if has("stuck", 1) else 1)

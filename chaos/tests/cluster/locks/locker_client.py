@@ -23,6 +23,9 @@ class Client:
     def acquire(self, key: str, owner: str, ttl_ms: int) -> Acquisition:
         return Acquisition(*json.loads(self.call("acquire", key, owner, ttl_ms / 1000)))
 
+    def renew(self, key: str, owner: str, ttl_ms: int) -> bool:
+        return bool(json.loads(self.call("renew", key, owner, ttl_ms / 1000)))
+
     def release(self, key: str, owner: str) -> bool:
         return bool(json.loads(self.call("release", key, owner)))
 

@@ -14,24 +14,25 @@ fn statuses(scratch: &Scratch) -> [CheckStatus; 3] {
 }
 
 /// Writes the store, and a scenario for it.
-fn locker(scratch: &Scratch, bug: &str, abandon: &str) -> String {
+fn locker(scratch: &Scratch, bug: &str, shares: &str) -> String {
     for file in ["store.yaml", "locker.py", "locker_client.py", "whitewater.py"] {
         fs::copy(Path::new(HERE).join(file), scratch.folder.path().join(file)).unwrap();
     }
     scratch.write(&without_deadlines(&format!(
         "name: locks\nduration: 4s\ncluster: {{ nodes: 1, target: store.yaml, with: {{ bug: {bug} }} }}\nworkload:\n  rate: 100/s\n  \
-         mix: {{ put: 1, get: 1 }}\n  locks: {{ names: 2, ttl: 200ms, abandon: {abandon} }}\n"
+         mix: {{ put: 1, get: 1 }}\n  locks: {{ names: 2, ttl: 200ms, {shares} }}\n"
     )))
 }
 
 #[test]
 fn sound_locks_pass() {
     let scratch = Scratch::new();
-    printed(&scratch.run(&locker(&scratch, "none", "30%"), &[]), 0);
+    printed(&scratch.run(&locker(&scratch, "none", "abandon: 30%"), &[]), 0);
     assert_eq!(statuses(&scratch), [Pass; 3]);
     let history = fs::read_to_string(scratch.out().join("locks.jsonl")).unwrap();
-    assert!(history.starts_with("{\"format\":1,") && history.contains(r#""type":"released""#));
+    assert!(history.starts_with("{\"format\":2,") && history.contains(r#""type":"released""#));
     assert!(history.contains(r#""type":"not-held""#), "no release was late");
+    assert!(history.contains(r#""type":"renewed""#), "no lock was renewed");
 }
 
 #[test]
@@ -39,7 +40,7 @@ fn each_check_catches_its_bug_and_shows_the_proof() {
     let scratch = Scratch::new();
     let junit = scratch.folder.path().join("junit.xml");
     let output = scratch.run(
-        &locker(&scratch, "early+token+stuck", "100%"),
+        &locker(&scratch, "early+token+stuck", "abandon: 100%"),
         &["--junit", junit.to_str().unwrap()],
     );
     let terminal = printed(&output, 1);
@@ -61,28 +62,73 @@ fn each_check_catches_its_bug_and_shows_the_proof() {
 }
 
 #[test]
-fn a_late_release_must_not_free_the_lock_of_the_next_owner() {
-    let scratch = Scratch::new();
-    printed(&scratch.run(&locker(&scratch, "late", "100%"), &[]), 1);
-    assert_eq!(scratch.status_of("mutual_exclusion"), Violation);
+fn late_requests_and_renewals_without_effect_give_a_lock_two_holders() {
+    for (bug, shares, proof) in [
+        ("late", "abandon: 100%", "n1 granted the lock to c"),
+        ("late-renewal", "abandon: 100%", "n1 renewed the lock of c"),
+        (
+            "idle-renewal",
+            "abandon: 0%, renew: 100%",
+            "n1 had renewed that at",
+        ),
+    ] {
+        let scratch = Scratch::new();
+        let terminal = printed(&scratch.run(&locker(&scratch, bug, shares), &[]), 1);
+        assert_eq!(scratch.status_of("mutual_exclusion"), Violation);
+        assert!(terminal.contains(proof), "{bug}: {terminal}");
+    }
 }
 
 #[test]
 fn locks_that_fail_without_contention_stop_the_run_and_the_doctor() {
-    let scratch = Scratch::new();
-    let run = scratch.run(&locker(&scratch, "anyone-releases", "30%"), &[]);
-    let mut doctor = chaos(&[
-        "doctor",
-        "store.yaml",
-        "--nodes",
-        "1",
-        "--with",
-        "bug=anyone-releases",
-    ]);
-    let doctor = doctor.current_dir(scratch.folder.path()).output().unwrap();
-    for text in [printed(&run, 5), printed(&doctor, 5)] {
-        assert!(text.contains("another owner can release a lock"), "{text}");
+    for (bug, finding) in [
+        ("anyone-releases", "another owner can release a lock"),
+        (
+            "short-renewal",
+            "a lock that was renewed with a TTL of 1.0 s is free after",
+        ),
+    ] {
+        let scratch = Scratch::new();
+        let run = scratch.run(&locker(&scratch, bug, "abandon: 30%"), &[]);
+        let mut doctor = chaos(&[
+            "doctor",
+            "store.yaml",
+            "--nodes",
+            "1",
+            "--with",
+            &format!("bug={bug}"),
+        ]);
+        let doctor = doctor.current_dir(scratch.folder.path()).output().unwrap();
+        for text in [printed(&run, 5), printed(&doctor, 5)] {
+            assert!(text.contains(finding), "{text}");
+        }
     }
+}
+
+#[test]
+fn a_store_without_renewals_gets_none() {
+    let scratch = Scratch::new();
+    let (scenario, store) = (
+        locker(&scratch, "none", "abandon: 30%"),
+        scratch.folder.path().join("store.yaml"),
+    );
+    fs::write(
+        &store,
+        fs::read_to_string(&store)
+            .unwrap()
+            .replace("renewals: true, ", ""),
+    )
+    .unwrap();
+    printed(&scratch.run(&scenario, &[]), 0);
+    assert!(
+        !fs::read_to_string(scratch.out().join("locks.jsonl"))
+            .unwrap()
+            .contains("renew")
+    );
+    let asked = fs::read_to_string(&scenario)
+        .unwrap()
+        .replace("abandon: 30%", "renew: 5%");
+    assert!(printed(&scratch.run(&scratch.write(&asked), &[]), 2).contains("cannot renew its locks"));
 }
 
 fn under_faults(store: &str) -> Scratch {

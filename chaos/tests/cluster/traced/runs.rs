@@ -79,6 +79,25 @@ fn a_sound_store_survives_every_fault() {
 }
 
 #[test]
+fn a_jump_of_a_clock_that_nobody_reads_has_worked() {
+    let (scratch, locker) = (
+        Scratch::new(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks"),
+    );
+    // This store reads only the monotonic clock.
+    let scenario = scratch.write(&without_deadlines(&format!(
+        "name: unread\nduration: 3s\ncluster: {{ nodes: 1, target: {locker}/store.yaml }}\nworkload: {{ mix: {{ put: 1, get: 1 }}, rate: 80/s }}\n\
+         faults: [clock: {{ target: n1, jump: 1h, at: 500ms, for: 500ms }}]\n"
+    )));
+    printed(&scratch.run(&scenario, &[]), 0);
+    let evidence = format!("{:?}", faults(&scratch));
+    assert!(
+        evidence.contains("no process read the wall clock of n1"),
+        "{evidence}"
+    );
+}
+
+#[test]
 fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
     let locker = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/locks");
     for (before, status, said) in [

@@ -15,6 +15,9 @@ pub struct Locks {
     /// Whether each grant has a fencing token, which has to grow.
     #[serde(default)]
     pub tokens: bool,
+    /// Whether the holder of a lock can start its TTL again. A client program then needs `renew`.
+    #[serde(default)]
+    pub renewals: bool,
     /// The shortest TTL that the store takes, if it has a limit.
     pub min_ttl: Option<Spanned<String>>,
     /// How long a healthy cluster may take to free a lock after its TTL or its release; 2s by default.

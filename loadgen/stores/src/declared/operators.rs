@@ -17,7 +17,7 @@ use crate::target::{Plan, Target};
 /// The time for one request or command.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What the client, operators, locks and transactions of a file make possible.
+/// What the client and the operators of a file make possible.
 pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
     let operators = &file.operators;
     let offers = [
@@ -26,19 +26,12 @@ pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
         (&operators.remove, Capability::Removal),
     ];
     let offered = offers.into_iter().filter(|(request, _)| request.is_some());
-    let locks = file.locks.as_ref().map(|_| Capability::Locks);
-    let transactions = file.has_transactions().then_some(Capability::Transactions);
     let builtin = file.client.builtin.as_ref();
     let has_ranges = builtin.is_some_and(|client| client.value == Etcd.scheme());
     let ranges = [Capability::Watches, Capability::Scans]
         .into_iter()
         .filter(|_| has_ranges);
-    offered
-        .map(|(_, capability)| capability)
-        .chain(ranges)
-        .chain(locks)
-        .chain(transactions)
-        .collect()
+    offered.map(|(_, capability)| capability).chain(ranges).collect()
 }
 
 impl Launcher {

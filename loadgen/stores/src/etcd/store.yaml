@@ -36,7 +36,7 @@ loadgen:
   durability: "etcd's defaults: every write is synced on a majority before it is acknowledged"
 
 client: { builtin: etcd }
-locks: { tokens: true }
+locks: { tokens: true, renewals: true }
 observer: etcd
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]

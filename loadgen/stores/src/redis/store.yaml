@@ -67,7 +67,7 @@ loadgen:
   starts_within: 30s
 
 client: { builtin: redis, with: { wait: '{with.wait}' } }
-locks: {}
+locks: { renewals: true }
 observer: redis
 # These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]

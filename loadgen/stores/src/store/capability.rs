@@ -54,10 +54,8 @@ pub enum Capability {
     Scans,
     /// Clients that write in sessions.
     Sessions,
-    /// Clients that acquire and release locks.
-    Locks,
-    /// Clients that run transactions.
-    Transactions,
+    /// Workloads beside the load, such as locks. Each says itself which stores have a client for it.
+    Workloads,
     /// Settings of the store.
     Settings,
 }
@@ -109,8 +107,7 @@ impl fmt::Display for Capability {
             Capability::Watches => "run clients that watch",
             Capability::Scans => "run clients that scan",
             Capability::Sessions => "run clients with sessions",
-            Capability::Locks => "run clients with locks",
-            Capability::Transactions => "run clients with transactions",
+            Capability::Workloads => "run workloads beside the load",
             Capability::Settings => "apply the settings under `with`",
         })
     }

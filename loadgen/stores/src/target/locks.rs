@@ -6,10 +6,13 @@ use super::{BoxFuture, Malformed};
 use crate::outcome::Disposition;
 use crate::wire::{CallError, Options, RpcStatus, Security};
 
-/// Acquires and releases locks at one node. It never retries, and the caller enforces the timeout. No two acquires have the same owner.
+/// Acquires, renews and releases locks at one node. It never retries, and the caller enforces the timeout. No two acquires have the same owner.
 pub trait LockClient: Send + Sync {
     /// Takes the lock if it is free, without waiting for it.
     fn acquire<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<Acquisition, LockError>>;
+
+    /// Starts the TTL again if this owner holds the lock. Returns whether it did. No owner renews a lock after its release.
+    fn renew<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>>;
 
     /// Frees the lock if this owner holds it. Returns whether it did.
     fn release<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>>;
@@ -18,7 +21,7 @@ pub trait LockClient: Send + Sync {
 /// What a [`LockClient`] is made from.
 #[derive(Clone)]
 pub struct LockOptions {
-    /// The TTL that each acquire asks for.
+    /// The TTL that each acquire and each renewal asks for.
     pub ttl: Duration,
     /// The timeout of an operation.
     pub timeout: Duration,

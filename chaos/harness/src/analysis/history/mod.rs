@@ -64,17 +64,15 @@ fn judge_with(
     let mut checks = checker::check(history, options);
     let recorded = LazyCell::new(|| Operation::all(history));
     if let Some(check) = passed_lost_writes(&mut checks)
-        && !(context.timeline.events.faults.is_empty() || indexes_show_losses(history))
+        && context.timeline.first_fault().is_some()
+        && !indexes_show_losses(history)
         && let Some(why) = visibility::blind_spot(&recorded, context, options.final_reads_from)
     {
         (check.status, check.detail) = (CheckStatus::Inconclusive, why);
     }
     let is_weak = context.guarantees.is_weak();
     if !is_weak && !checks.iter().any(is_violation) {
-        return Judged {
-            checks,
-            anomalies: Vec::new(),
-        };
+        return Judged::new(checks, Vec::new());
     }
     let case = Case {
         recorded: &recorded,
@@ -169,7 +167,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         };
         loss.checks.push(check.name.clone());
     }
-    Judged { checks, anomalies }
+    Judged::new(checks, anomalies)
 }
 
 fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
@@ -206,7 +204,7 @@ pub(crate) fn is_violation(check: &Check) -> bool {
     check.status == CheckStatus::Violation
 }
 
-fn cited(statement: Statement) -> Option<Citation> {
+pub(crate) fn cited(statement: Statement) -> Option<Citation> {
     Some(Citation::new(statement.text, statement.source))
 }
 

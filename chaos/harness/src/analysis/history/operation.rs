@@ -4,6 +4,7 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Witness};
 
 use checker::history::History;
 
+use crate::analysis::Period;
 use crate::analysis::timeline::Span;
 
 /// The first process ID for operations whose outcome is changed to unknown: each needs a process of its own.
@@ -68,6 +69,10 @@ impl Operation {
 
     pub(super) fn node(&self) -> Option<&str> {
         self.end.as_ref()?.node.as_deref()
+    }
+
+    pub(super) fn period(&self) -> Period {
+        self.span(None).period()
     }
 
     pub(super) fn span(&self, final_reads_from: Option<Nanos>) -> Span<'_> {

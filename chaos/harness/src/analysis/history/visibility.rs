@@ -8,10 +8,8 @@ use stores::store::Allows;
 use super::CheckContext;
 use super::operation::{FIRST_STRONG_READER, Operation};
 use crate::analysis::Period;
-use crate::analysis::timeline::Cause;
 
-/// Why a loss would have gone unnoticed in a history without indexes, and what to change. Among faults with the same effect and number of
-/// targets, at least one has to lie between a write and a read of its key.
+/// Why a loss would have gone unnoticed in a history without indexes, and what to change.
 pub(super) fn blind_spot(
     recorded: &[Operation],
     context: CheckContext<'_>,
@@ -27,36 +25,15 @@ pub(super) fn blind_spot(
         (one.read().is_some() && is_current)
             || (one.is_ok() && one.replaced().is_some() && !(may_be_stale && may_ignore_condition))
     });
-    let is_looked_across = |fault: &Cause<'_>| {
-        let healing = fault.window.healing.unwrap_or(Nanos::MAX);
-        // A node may cause a loss only when it rejoins. With stale reads, few of the later operations can show that.
-        let after = if may_be_stale {
-            fault.healed()
-        } else {
-            fault.window.injected.unwrap_or_default().max(fault.begins())
-        };
-        looks
-            .iter()
-            .any(|look| look.from <= healing && (look.until > after || after == Nanos::MAX))
-    };
-    let mut faults: Vec<Cause<'_>> = context.timeline.events.causes().collect();
-    if faults.iter().any(|fault| fault.separates()) {
-        faults.retain(|fault| fault.separates());
-    }
-    let class = |fault: &Cause<'_>| (fault.effect, fault.window.targets.len());
-    let (seen, unseen): (Vec<_>, Vec<_>) = faults.into_iter().partition(is_looked_across);
-    let fault = unseen
-        .iter()
-        .find(|fault| seen.iter().all(|other| class(other) != class(fault)))?;
+    let fault = context.timeline.unobserved_fault(&looks, may_be_stale)?;
     let exception = if may_be_stale {
         ", except by reads that may be stale"
     } else {
         ""
     };
     Some(format!(
-        "a loss could not have been seen: no write from before {} was read after it{exception}; add keys that are written once, with \
-         `fresh_keys: 50%` in the workload or `keys: fresh` in a group",
-        fault.named()
+        "a loss could not have been seen: no write from before {fault} was read after it{exception}; add keys that are written once, with \
+         `fresh_keys: 50%` in the workload or `keys: fresh` in a group"
     ))
 }
 

@@ -1,13 +1,16 @@
 //! Decides what the findings of a workload are worth, by having it checked again on other terms.
 
-use record::{Anomaly, Check, CheckName, CheckStatus, Nanos};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Nanos};
 
 use super::{Rollback, Suspect, Timeline};
 
 /// The checks of a workload, and the anomalies that make them fail; a violation comes first.
+#[derive(Default)]
 pub(crate) struct Judged {
     pub(crate) checks: Vec<Check>,
     pub(crate) anomalies: Vec<Anomaly>,
+    /// Whether a check is inconclusive because its finding needs the answer of a suspect node.
+    pub(crate) needs_suspect: bool,
 }
 
 /// Where a history is cut, and whose answers are left out.
@@ -49,7 +52,7 @@ pub(crate) fn decide(
     }
     if !is_demanded && !timeline.suspects.is_empty() && judged.checks.iter().any(has_failed) {
         let sound = on(&all, &timeline.suspects);
-        judged.doubt(&why_suspect(timeline), |check| {
+        judged.needs_suspect = judged.doubt(&why_suspect(timeline), |check| {
             has_failed(check) && sound.failure(check).is_none()
         });
         judged.prove_by(sound);
@@ -71,6 +74,22 @@ fn why_suspect(timeline: &Timeline<'_>) -> String {
 }
 
 impl Judged {
+    pub(crate) fn new(checks: Vec<Check>, anomalies: Vec<Anomaly>) -> Judged {
+        Judged {
+            checks,
+            anomalies,
+            needs_suspect: false,
+        }
+    }
+
+    /// Adds further checks. Violations stay before allowed anomalies, and among those, a divergence before what follows from it.
+    pub(crate) fn extend(&mut self, other: Judged) {
+        self.checks.extend(other.checks);
+        self.anomalies.extend(other.anomalies);
+        self.anomalies
+            .sort_by_key(|one| (one.allowed, one.allowed && one.kind != AnomalyKind::Divergence));
+    }
+
     /// The result of the same check, if it has failed here.
     fn failure(&self, check: &Check) -> Option<&Check> {
         let mut checks = self.checks.iter();
@@ -78,7 +97,8 @@ impl Judged {
     }
 
     /// Makes some checks inconclusive, and removes their anomalies. Only the proof of a loss stays, since the verdict leads with it.
-    fn doubt(&mut self, why: &str, is_in_doubt: impl Fn(&Check) -> bool) {
+    /// Returns whether there were any.
+    fn doubt(&mut self, why: &str, is_in_doubt: impl Fn(&Check) -> bool) -> bool {
         let mut names = Vec::new();
         for check in self.checks.iter_mut().filter(|check| is_in_doubt(check)) {
             let anomaly = self.anomalies.iter().find(|one| one.checks.contains(&check.name));
@@ -89,6 +109,7 @@ impl Judged {
         }
         self.anomalies
             .retain(|anomaly| anomaly.checks.iter().all(|name| !names.contains(name)));
+        !names.is_empty()
     }
 
     /// Gives the checks that still fail the proofs and counts that need no answer of a suspect node.

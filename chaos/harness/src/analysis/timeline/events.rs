@@ -5,7 +5,7 @@ use record::{FaultWindow, Nanos, NodeSample};
 use stores::store::Ending;
 
 use crate::analysis::replication::Replication;
-use crate::analysis::seconds;
+use crate::analysis::{Period, seconds};
 
 /// What happened to the nodes.
 #[derive(Clone, Copy)]
@@ -22,14 +22,14 @@ pub(crate) struct Events<'a> {
 
 /// A fault that was injected.
 #[derive(Clone, Copy)]
-pub(in crate::analysis) struct Cause<'a> {
-    pub(in crate::analysis) window: &'a FaultWindow,
-    pub(in crate::analysis) effect: FaultEffect,
+pub(super) struct Cause<'a> {
+    pub(super) window: &'a FaultWindow,
+    pub(super) effect: FaultEffect,
 }
 
 impl<'a> Events<'a> {
     /// Who led when, and who followed.
-    pub(crate) fn replication(self) -> Replication<'a> {
+    pub(super) fn replication(self) -> Replication<'a> {
         // A node that is restored still runs when the healing begins.
         let ended = self
             .causes()
@@ -43,7 +43,7 @@ impl<'a> Events<'a> {
         Replication::new(self.samples, restarts.collect())
     }
 
-    pub(in crate::analysis) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
+    pub(super) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
         assert_eq!(self.faults.len(), self.effects.len(), "each fault has its effect");
         let all = self.faults.iter().zip(self.effects);
         all.filter(|(window, _)| window.injected.is_some())
@@ -55,25 +55,35 @@ impl<'a> Events<'a> {
 }
 
 impl Cause<'_> {
-    pub(in crate::analysis) fn hits(self, node: &str) -> bool {
+    pub(super) fn hits(self, node: &str) -> bool {
         self.window.targets.iter().any(|target| target == node)
     }
 
     /// Whether a target may lack writes that were acknowledged while the fault was in force, or may be the only node that has them.
-    pub(in crate::analysis) fn separates(self) -> bool {
+    pub(super) fn separates(self) -> bool {
         self.effect.blocks_replication || self.effect.alters_files()
     }
 
-    pub(in crate::analysis) fn begins(self) -> Nanos {
+    pub(super) fn begins(self) -> Nanos {
         self.effect.begins(self.window)
     }
 
-    pub(in crate::analysis) fn healed(self) -> Nanos {
+    pub(super) fn healed(self) -> Nanos {
         self.window.healed.unwrap_or(Nanos::MAX)
     }
 
-    /// The label and time of the fault, for messages.
-    pub(in crate::analysis) fn named(self) -> String {
-        format!("{} at {}", self.window.label, seconds(self.window.injecting))
+    /// From the injection until the fault is healed.
+    pub(super) fn period(self) -> Period {
+        let (from, until) = (self.window.injecting, self.healed());
+        Period { from, until }
     }
+
+    pub(super) fn named(self) -> String {
+        named(self.window)
+    }
+}
+
+/// The label and time of a fault, for messages.
+pub(super) fn named(window: &FaultWindow) -> String {
+    format!("{} at {}", window.label, seconds(window.injecting))
 }

@@ -1,25 +1,36 @@
-//! What the faults of a run did to its nodes, as far as safety is concerned. `chaos/docs/rules.md` is the manual.
+//! What the faults of a run did to its nodes. No check sees a fault: it asks the [`Timeline`]. `chaos/docs/rules.md` is the manual.
 //!
-//! The [`Timeline`] says where the manual of the store allows a [`Rollback`], and from when on a node is a [`Suspect`]. A workload cuts its
-//! history into [`Pieces`] at the rollbacks, and checks each piece strictly. [`decide`] says what its findings are worth.
+//! 1. A workload cuts its history into [`Pieces`] at each [`Rollback`] that the manual of the store allows, and checks each strictly.
+//! 2. [`decide`] says what a finding is worth, which may need the answer of a [`Suspect`].
+//! 3. The [`Availability`] says when requests are due.
 
+mod availability;
+mod clocks;
+mod damage_log;
 mod decision;
 mod events;
+mod failover;
 mod pieces;
+mod questions;
 mod rollbacks;
+mod standing;
 mod suspects;
 
-use record::Nanos;
+use record::{Nanos, NodeSample};
 use stores::store::{Allows, Guarantees};
 
+pub(crate) use self::availability::{Availability, Impaired, Impairment, Needs, Tolerance};
+pub(crate) use self::clocks::Skew;
+pub(crate) use self::damage_log::DamageLog;
 pub(crate) use self::decision::{Judged, Terms, decide};
-pub(in crate::analysis) use self::events::Cause;
 pub(crate) use self::events::Events;
+use self::events::{Cause, named};
 pub(crate) use self::pieces::{Piece, Pieces, Place, Span};
 pub(crate) use self::rollbacks::Rollback;
+pub(crate) use self::standing::{Excuse, Standing};
 use self::suspects::Suspect;
 use super::history::Demanded;
-use super::replication::Replication;
+use super::replication::{Leadership, Replication};
 
 const SECOND: Nanos = 1_000_000_000;
 /// For how long a node may lag after its fault was healed, if no index shows when it has caught up.
@@ -27,11 +38,18 @@ const CATCH_UP: Nanos = 15 * SECOND;
 /// How late a healthy node may be with its replication, its periodic sync, and the index that it reports.
 const MARGIN: Nanos = 2 * SECOND;
 
-/// The rollbacks and the suspect nodes of a run.
+/// When the nodes of a run were away or suspect, and its rollbacks.
 pub(crate) struct Timeline<'a> {
     /// What the timeline is made from.
-    pub(crate) events: Events<'a>,
+    events: Events<'a>,
+    pub(crate) samples: &'a [NodeSample],
+    /// The nodes that hold the data.
+    pub(crate) replicas: &'a [String],
     pub(crate) replication: Replication<'a>,
+    has_shards: bool,
+    pub(crate) availability: Availability,
+    pub(crate) damage: DamageLog,
+    pub(crate) skews: Vec<Skew<'a>>,
     /// The rollbacks that the manual allows, also those that the user forbids.
     rollbacks: Vec<Rollback<'a>>,
     /// Empty if the store has to survive altered files.
@@ -52,7 +70,8 @@ struct Absence<'a> {
 }
 
 impl<'a> Timeline<'a> {
-    /// In a store that `has_shards`, each key is rolled back by itself.
+    /// In a store that `has_shards`, each key is rolled back by itself. The caller adds what only a whole record has: the
+    /// availability, the damage and the skews.
     pub(crate) fn new(
         events: Events<'a>,
         guarantees: &Guarantees,
@@ -61,7 +80,13 @@ impl<'a> Timeline<'a> {
     ) -> Timeline<'a> {
         let mut timeline = Timeline {
             events,
+            samples: events.samples,
+            replicas: events.replicas,
             replication: events.replication(),
+            has_shards,
+            availability: Availability::default(),
+            damage: DamageLog::default(),
+            skews: Vec::new(),
             rollbacks: Vec::new(),
             suspects: Vec::new(),
             must_survive_damage: guarantees.survives_damage
@@ -72,7 +97,7 @@ impl<'a> Timeline<'a> {
             return timeline;
         }
         let absences = timeline.absences();
-        timeline.rollbacks = rollbacks::find(&timeline, &absences, guarantees, has_shards);
+        timeline.rollbacks = rollbacks::find(&timeline, &absences, guarantees);
         if !timeline.must_survive_damage {
             timeline.suspects = suspects::find(&timeline, &absences);
         }
@@ -89,6 +114,15 @@ impl<'a> Timeline<'a> {
     pub(crate) fn all_suspect_from(&self) -> Option<Nanos> {
         let of_all = self.suspects.iter().filter(|suspect| suspect.node.is_none());
         of_all.map(|suspect| suspect.from).min()
+    }
+
+    /// Who led the whole store when. With shards, the samples do not show that.
+    pub(crate) fn leaderships(&self) -> &[Leadership<'a>] {
+        if self.has_shards {
+            &[]
+        } else {
+            &self.replication.leaderships
+        }
     }
 
     fn absences(&self) -> Vec<Absence<'a>> {
@@ -113,7 +147,7 @@ impl<'a> Timeline<'a> {
     /// When each target of a fault was seen to have all that the leader had at the healing, or to be the only leader.
     fn caught_up(&self, cause: Cause<'_>) -> Nanos {
         let healed = cause.healed();
-        let replicas = self.events.replicas.iter().filter(|node| cause.hits(node));
+        let replicas = self.replicas.iter().filter(|node| cause.hits(node));
         let times = replicas.map(|node| {
             let times = [
                 self.replication.caught_up(node, healed),
@@ -144,7 +178,7 @@ impl<'a> Timeline<'a> {
                     && crash.covers(rollback.period.from)
             });
             let nodes = if spreads {
-                self.events.replicas
+                self.replicas
             } else {
                 &crash.cause.window.targets
             };

@@ -9,7 +9,7 @@ use record::Nanos;
 
 use super::Rollback;
 use super::rollbacks::Side;
-use crate::analysis::seconds;
+use crate::analysis::{Period, seconds};
 
 /// Where and when an operation was answered.
 #[derive(Debug, Clone, Copy)]
@@ -20,6 +20,13 @@ pub(crate) struct Span<'a> {
     pub(crate) until: Nanos,
     /// Whether it reads the final state. A run waits for the end of every rollback before that.
     pub(crate) is_final: bool,
+}
+
+impl Span<'_> {
+    pub(crate) fn period(self) -> Period {
+        let Span { from, until, .. } = self;
+        Period { from, until }
+    }
 }
 
 /// The pieces of a history. Operations are named by their positions in it.

@@ -105,7 +105,6 @@ pub(super) fn find<'a>(
     timeline: &Timeline<'a>,
     absences: &[Absence<'a>],
     guarantees: &Guarantees,
-    has_shards: bool,
 ) -> Vec<Rollback<'a>> {
     let finder = Finder { timeline, absences };
     let mut all = Vec::new();
@@ -118,7 +117,7 @@ pub(super) fn find<'a>(
             Allows::LossInCrash { after, of, age } => finder.crashes(allowance, after, of, age),
         };
         all.extend(found.into_iter().map(|rollback| Rollback {
-            is_per_key: rollback.is_per_key || has_shards,
+            is_per_key: rollback.is_per_key || timeline.has_shards,
             ..rollback
         }));
     }
@@ -228,7 +227,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         of: Crashed,
         age: Option<Duration>,
     ) -> Vec<Rollback<'a>> {
-        let (absences, replicas) = (self.absences.iter(), self.timeline.events.replicas.len());
+        let (absences, replicas) = (self.absences.iter(), self.timeline.replicas.len());
         let needed = match of {
             Crashed::Any => 1,
             Crashed::Majority => replicas / 2 + 1,
@@ -256,7 +255,7 @@ impl<'t, 'a> Finder<'t, 'a> {
         needed: usize,
         age: Option<Duration>,
     ) -> Option<Rollback<'a>> {
-        let (from, replicas) = (last.cause.begins(), self.timeline.events.replicas);
+        let (from, replicas) = (last.cause.begins(), self.timeline.replicas);
         let hit = |absences: &[&Absence<'_>]| {
             let is_hit = |node: &&String| absences.iter().any(|absence| absence.cause.hits(node));
             replicas.iter().filter(is_hit).count()

@@ -48,7 +48,7 @@ pub(super) fn find<'a>(timeline: &Timeline<'a>, absences: &[Absence<'a>]) -> Vec
 /// When a damaged node may first have decided what the others hold: it has led, or a leader may have been elected by its vote while it
 /// lacked data. Without roles, any node may lead at any time.
 fn spreads_at(timeline: &Timeline<'_>, absences: &[Absence<'_>], damage: &Absence<'_>) -> Option<Nanos> {
-    let (leaderships, replicas) = (&timeline.replication.leaderships, timeline.events.replicas);
+    let (leaderships, replicas) = (&timeline.replication.leaderships, timeline.replicas);
     if leaderships.is_empty() {
         return Some(0);
     }

@@ -30,8 +30,9 @@ use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::runner::SCENARIO_FILE;
 use crate::syntax::Span;
-use crate::verdict::folder::{FACTS_FILE, FolderError, RECORD_FILES, SavedRun, Terms};
+use crate::verdict::folder::{FACTS_FILE, FolderError, SavedRun, Terms, record_files};
 use crate::verdict::{Answers, Incomplete, Judgement, limit_history};
+use crate::workloads::KINDS;
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -223,8 +224,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 
 /// The problem if an output would replace the `history`, or another file of its record.
 fn overwritten_input(arguments: &CheckArgs, history: &Path) -> Option<String> {
-    let of_run = RECORD_FILES
-        .into_iter()
+    let of_run = record_files()
         .chain([record::VERDICT_FILE])
         .map(|name| ("a file of the run", arguments.history.join(name)));
     let mut inputs = [("the history", history.to_owned())].into_iter().chain(of_run);
@@ -439,9 +439,14 @@ fn format_verdict(verdict: &Verdict) -> String {
             CheckStatus::NotPromised => "allowed",
         };
         text += &format!("{status:12} {:width$}  {}\n", check.name, check.detail);
-        // The detail of a check of transactions has its whole proof.
-        let is_of_keys = check.name != CheckName::Isolation && check.name != CheckName::LostAppends;
-        let witness = check.witness.iter().filter(|_| is_of_keys);
+        let proving = KINDS
+            .iter()
+            .map(|kind| kind.info())
+            .filter(|info| info.proves_in_detail);
+        let is_proved = proving
+            .flat_map(|info| info.checks)
+            .any(|(name, _)| check.name == *name);
+        let witness = check.witness.iter().filter(|_| !is_proved);
         for (invocation, completion) in witness.flat_map(|witness| &witness.operations) {
             text += &format_operation(invocation, completion.as_ref());
         }

@@ -170,7 +170,7 @@ impl Hunter<'_> {
             .clock_rate
             .filter(|_| !number.is_multiple_of(RUNS_PER_REAL_CLOCK))
         {
-            (scenario.clock_rate, scenario.workload.locks) = (Some(rate.into()), None);
+            scenario.speed_up_clocks(rate);
         }
         if self.arguments.engine == Engine::Process {
             scenario.failover_time = self

@@ -22,7 +22,7 @@ use self::mask::Mask;
 use super::outputs::open_output;
 use super::{exit_code, print_stdout, usage_error};
 use crate::verdict::Judgement;
-use crate::verdict::folder::{RECORD_FILES, judge_folder};
+use crate::verdict::folder::{judge_folder, record_files};
 
 /// What `reports` shows beside the record.
 const RESULT_FILES: [&str; 5] = [VERDICT_FILE, PERIODS_FILE, LOAD_FILE, LATENCY_FILE, MESSAGES_FILE];
@@ -53,7 +53,7 @@ pub(super) fn main(arguments: &PackArgs) -> ExitCode {
         .clone()
         .unwrap_or_else(|| format!("{}.tar.gz", folder.name()).into());
     let is_output = |name| checker::history::is_same_file(&folder.file(name), &path).unwrap_or(false);
-    if RECORD_FILES.into_iter().chain(RESULT_FILES).any(is_output) {
+    if record_files().chain(RESULT_FILES).any(is_output) {
         return usage_error(format!(
             "error: --out would overwrite a file of the run, {}",
             path.display()
@@ -160,8 +160,7 @@ fn copy_run(
     nodes: &[String],
     mask: &Mask,
 ) -> Result<Vec<String>, RecordError> {
-    for name in RECORD_FILES
-        .into_iter()
+    for name in record_files()
         .chain(RESULT_FILES)
         .filter(|name| size_of_file(from, name).is_some())
     {

@@ -9,8 +9,8 @@ use stores::outcome::Answer;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::analysis::timeline::DamageLog;
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
-use crate::testbed::DamageLog;
 use crate::verdict::agreement::{
     DIGEST_MARGIN, DigestComparison, Held, Holdings, OpenKeys, ReadComparison, differ,
 };

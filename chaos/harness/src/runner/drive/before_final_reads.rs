@@ -9,9 +9,10 @@ use record::Nanos;
 use super::agreement::{READ_TIMEOUT, Readers, compare_digests};
 use super::settle::{FINAL_READS_TIMEOUT, FinalReadPlan};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, node_reads};
+use crate::analysis::timeline::DamageLog;
 use crate::clients::Clients;
 use crate::scenario::Reads;
-use crate::testbed::{DamageLog, Processes};
+use crate::testbed::Processes;
 use crate::verdict::agreement::Comparison;
 use crate::verdict::{ClientBreak, RunRecord, replicas};
 

@@ -43,13 +43,12 @@ use super::{Run, RunEvent, adapter};
 use crate::clients::{self, Clients};
 use crate::doctor::PortWatch;
 use crate::fault::Pacer;
-use crate::locks::LockClients;
 use crate::monitor::Monitor;
 use crate::scenario::{AtEachNode, Reads, Scenario};
 use crate::store::{Guarantees, Settings, has_terms};
 use crate::testbed::{Abort, Processes, Service, Stall, StallMonitor, Testbed, wait_for_interrupt};
-use crate::transactions::TransactionClients;
 use crate::verdict::{RunRecord, invariants};
+use crate::workloads;
 
 /// Time for the nodes to agree on who leads. Sentinels correct the role of a server after ten seconds or more. PostgreSQL needs half a
 /// minute for its first start if the machine is busy.
@@ -185,14 +184,19 @@ impl Driver<'_> {
             Some(_) => None,
         };
         let mut clients = self.start_clients();
-        let locks = LockClients::start(scenario, &self.service, self.clock, seed);
-        let mut transactions =
-            TransactionClients::start(scenario, &self.service, &self.monitor, self.clock, seed);
+        let plan = scenario.workloads();
+        let mut workloads = workloads::Clients::start(&workloads::Start {
+            plan: &plan,
+            service: &self.service,
+            monitor: &self.monitor,
+            guarantees: &self.guarantees,
+            clock: self.clock,
+            seed,
+        });
         let mut prober = self.prober()?;
-        let traffic = self.await_traffic(&locks, transactions.log());
+        let traffic = self.await_traffic(workloads.have_enough(&plan));
         let (mut record, final_read_input) = self.run_load(testbed, &mut prober, traffic).await?;
-        record.locks = locks.finish().await;
-        transactions.stop().await;
+        workloads.stop(self.clock).await;
         if record.missed_wait().is_some() {
             // They decide whether a node has had its time.
             record.stalls = stalls(monitor.as_ref(), testbed).await;
@@ -204,9 +208,7 @@ impl Driver<'_> {
                 self.settle(testbed, &final_read_input, &mut clients, &mut record)
                     .await?;
                 if record.final_write_acknowledged == Some(true) {
-                    transactions
-                        .read_back(self.timeout_after_load(), &self.guarantees)
-                        .await;
+                    workloads.read_back(self.timeout_after_load()).await;
                 }
                 self.probe_services(&mut prober, testbed, &record).await;
                 Ok::<_, Failure>(true)
@@ -224,7 +226,7 @@ impl Driver<'_> {
                 record.final_reads_from = None;
             }
         }
-        record.transactions = transactions.into_history();
+        record.histories = workloads.into_histories();
         record.probes = prober.into_report();
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.

@@ -11,9 +11,10 @@ use super::agreement::{ERRORS_MAX, READ_TIMEOUT, ROUND_PAUSE};
 use super::connections::node_client;
 use super::settle::LAST_VALUE;
 use super::{Driver, Failure};
+use crate::analysis::timeline::DamageLog;
 use crate::scenario::{Reads, Scenario};
 use crate::store::Assumption;
-use crate::testbed::{DamageLog, Service, stalled};
+use crate::testbed::{Service, stalled};
 use crate::verdict::node_reads::{KeyResponses, NodeReads, Response};
 use crate::verdict::{Round, RunRecord, Wait};
 

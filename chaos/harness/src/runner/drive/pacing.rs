@@ -9,15 +9,11 @@ use stores::store::Allows;
 use super::settle::FINAL_READS_TIMEOUT;
 use super::{Driver, Run};
 use crate::fault::{Basis, Deadline, Pacer, PlannedFault, TRAFFIC_PATIENCE};
-use crate::locks::LockClients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::scenario::{Checks, Scenario};
 use crate::store::Assumption;
 use crate::syntax::Within;
-use crate::transactions::TransactionLog;
-use crate::verdict::{
-    CONVERGE_TIMEOUT, Deadlines, has_enough_commits, has_enough_lock_operations, has_enough_observations,
-};
+use crate::verdict::{CONVERGE_TIMEOUT, Deadlines, has_enough_observations};
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
@@ -95,7 +91,7 @@ impl Driver<'_> {
 
     /// At the end of the load, waits a little for the operations and observations that a verdict needs. A greater `min_acknowledged` than
     /// the default is a demand on the throughput, and is not waited for.
-    pub(super) async fn await_traffic(&self, locks: &LockClients, transactions: TransactionLog) {
+    pub(super) async fn await_traffic(&self, workloads_have_enough: impl Fn() -> bool) {
         let scenario = self.run.scenario;
         let needed = Checks::ACKNOWLEDGED_MIN.min(scenario.checks.min_acknowledged.unwrap_or(u64::MAX));
         let has_enough = || {
@@ -104,8 +100,7 @@ impl Driver<'_> {
                 && self
                     .recorder
                     .with_observations(|all| has_enough_observations(scenario, all))
-                && locks.with_operations(|all| has_enough_lock_operations(scenario, all))
-                && transactions.with_transactions(|all| has_enough_commits(scenario, all))
+                && workloads_have_enough()
         };
         let until = self.clock.now() + TRAFFIC_PATIENCE;
         while !has_enough() && self.clock.now() < until {

@@ -11,13 +11,14 @@ use super::site::{Control, Site};
 use crate::fault::tests::samples;
 use crate::store::{Capability, Store};
 use crate::testbed::Engine;
+use crate::workloads::KINDS;
 
 /// The line of the page after which everything is generated.
 const MARKER: &str =
     "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p harness matrix -->\n";
 
-/// A title, and whether a capability is offered under it.
-type Column<'a> = (&'a str, Box<dyn Fn(Capability) -> bool + 'a>);
+/// A title, and whether a capability is offered under it to a fault or field.
+type Column<'a> = (&'a str, Box<dyn Fn(Capability, &str) -> bool + 'a>);
 
 /// Each kind of fault with what its faults may need, and then what is no fault.
 fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
@@ -34,10 +35,15 @@ fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
         ("`watches`", Capability::Watches),
         ("`scans`", Capability::Scans),
         ("`sessions`", Capability::Sessions),
-        ("`locks`", Capability::Locks),
-        ("`transactions`", Capability::Transactions),
     ];
-    let others = others.map(|(name, capability)| (name.to_owned(), BTreeSet::from([vec![capability]])));
+    let others = others.map(|(name, capability)| (name.to_owned(), capability));
+    let workloads = KINDS
+        .iter()
+        .map(|kind| (format!("`{}`", kind.name()), Capability::Workloads));
+    let others = others
+        .into_iter()
+        .chain(workloads)
+        .map(|(name, capability)| (name, BTreeSet::from([vec![capability]])));
     faults.into_iter().chain(others).collect()
 }
 
@@ -55,7 +61,7 @@ fn table(columns: &[Column<'_>]) -> String {
         let cell = |(_, offers): &Column<'_>| {
             let possible = variants
                 .iter()
-                .filter(|needs| needs.iter().all(|need| offers(*need)));
+                .filter(|needs| needs.iter().all(|need| offers(*need, name.trim_matches('`'))));
             match possible.count() {
                 0 => "–".to_owned(),
                 count if count == variants.len() => "yes".to_owned(),
@@ -84,13 +90,16 @@ fn tables() -> String {
         include_str!("../../../../tests/cluster/transactions/store.yaml"),
     ]
     .map(|text| Store::File(StoreFile::parse(Path::new("/store.yaml"), text).unwrap()));
-    let offers = |store: &Store, need| {
-        store.offers(need)
-            || (store.user_file().is_some() && with_programs.iter().any(|file| file.offers(need)))
+    let offers = |store: &Store, need, subject: &str| {
+        super::offers(store, need, subject)
+            || (store.user_file().is_some()
+                && with_programs
+                    .iter()
+                    .any(|file| super::offers(file, need, subject)))
     };
-    let by_store = stores
-        .iter()
-        .map(|(name, store)| -> Column<'_> { (name, Box::new(|need| offers(store, need))) });
+    let by_store = stores.iter().map(|(name, store)| -> Column<'_> {
+        (name, Box::new(|need, subject| offers(store, need, subject)))
+    });
     let by_store = table(&by_store.collect::<Vec<_>>());
 
     let sites = [
@@ -102,11 +111,11 @@ fn tables() -> String {
         ("external pods", Site::External(Control::Pod)),
     ];
     let by_site = sites.map(|(title, site)| -> Column<'_> {
-        (title, Box::new(move |need| site.offers(need, &Store::Raft)))
+        (title, Box::new(move |need, _| site.offers(need, &Store::Raft)))
     });
     let simulator: Column<'_> = (
         "simulator",
-        Box::new(|need| Store::Raft.offers(need) && need != Capability::FileOperations),
+        Box::new(|need, _| Store::Raft.offers(need) && need != Capability::FileOperations),
     );
     let by_site = table(&by_site.into_iter().chain([simulator]).collect::<Vec<_>>());
 

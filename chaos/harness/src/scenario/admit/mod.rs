@@ -28,6 +28,7 @@ use crate::fault::needs_leader;
 use crate::store::{Assumption, Capability, Store, needs_data};
 use crate::syntax::{self, Condition, Target};
 use crate::testbed::Engine;
+use crate::workloads;
 
 pub(crate) use memory::MemoryAllowance;
 pub(crate) use network::admit_here;
@@ -123,7 +124,7 @@ pub(crate) fn admit_options(
 pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let mut needs = scenario.needs();
-    needs.retain(|need| !store.offers(need.capability));
+    needs.retain(|need| !offers(store, need.capability, need.subject));
     // One entry may need two parts of a feature.
     needs.dedup_by(|one, other| {
         let (feature, lack_data) = (
@@ -140,6 +141,11 @@ pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
     refusals
         .chain(has_no_load.then(|| Refusal::NoOperations(store.clone())))
         .collect()
+}
+
+/// Whether a store has a capability that this fault or field needs.
+fn offers(store: &Store, capability: Capability, subject: &str) -> bool {
+    store.offers(capability) && workloads::named(subject).is_none_or(|kind| kind.is_offered(store))
 }
 
 /// For each kind of fault and each field, the first of its needs that is not offered.
@@ -221,15 +227,13 @@ impl Scenario {
         if let Some(rate) = self.fast_clock().and(self.clock_rate) {
             add(&[Capability::Clocks], "clock_rate", None, rate.location());
         }
-        if let Some(locks) = &self.workload.locks {
-            add(&[Capability::Locks], "locks", None, locks.location());
-        }
-        if let Some(transactions) = &self.workload.transactions {
+        let beside = self.workload.beside();
+        for kind in beside.kinds() {
             add(
-                &[Capability::Transactions],
-                "transactions",
+                &[Capability::Workloads],
+                kind.name(),
                 None,
-                transactions.location(),
+                kind.place(&beside).flatten(),
             );
         }
         self.add_needs_of_faults(add);
@@ -307,10 +311,8 @@ impl Scenario {
             .auxiliary_clients()
             .map(|(_, capability, _)| capability);
         needs.filter(move |capability| {
-            !matches!(
-                capability,
-                Capability::Settings | Capability::Locks | Capability::Transactions
-            ) && !of_load.contains(capability)
+            !matches!(capability, Capability::Settings | Capability::Workloads)
+                && !of_load.contains(capability)
         })
     }
 

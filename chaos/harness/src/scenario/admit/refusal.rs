@@ -242,13 +242,9 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             "the data directory of this command is unknown".to_owned(),
             "give it `{data}` in one of the arguments, or leave the fault out",
         ),
-        (Capability::Locks, _) => (
-            format!("{store} has no client for locks"),
-            "leave out `locks`, or test etcd, redis, valkey, or a store file that declares `locks`",
-        ),
-        (Capability::Transactions, _) => (
-            format!("{store} has no client for transactions"),
-            "leave out `transactions`, or test postgres, galera, redis, valkey, etcd, or a client program with `txn`",
+        (Capability::Workloads, _) => (
+            format!("{store} has no client for {}", need.subject),
+            crate::workloads::named(need.subject).map_or(LEAVE_OUT, |kind| kind.info().if_not_offered),
         ),
         (capability, _) => (format!("with {store}, a run cannot {capability}"), LEAVE_OUT),
     }

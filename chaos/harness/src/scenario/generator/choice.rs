@@ -17,7 +17,8 @@ use serde_yaml::{Mapping, Value};
 const ONE_OF: &str = "one-of";
 const LEFT_OUT: &str = "-";
 
-/// What random numbers are for. Each has streams of its own, so that no choice shifts another.
+/// What random numbers are for. Each has streams of its own, so that no choice shifts another. The workloads have 9, 14, and the
+/// numbers from 100 on.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Topic {
     /// The number of nodes.
@@ -36,46 +37,55 @@ pub(super) enum Topic {
     Faults,
     /// One episode.
     Episode,
-    /// Whether the run has transactions.
-    Transactions,
     /// Whether the run restores a node from a backup.
-    Restore,
+    Restore = 10,
     /// The permutation of the roles of one episode.
     Roles,
     /// The shape of the load in one episode.
     Shape,
     /// Whether nodes show their services before restarts.
     Services,
-    /// Whether the run has clients of locks.
-    Locks,
 }
 
 impl Topic {
     /// The topic's random stream with this number.
     pub(super) fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream((self as u64) << 32 | number);
-        rng
+        rng(self as u64, seed, number)
     }
 
-    /// All items, in the order in which a run that takes `hand` of them should try them. Consecutive seeds take consecutive items of a
-    /// sequence that has each item once in each round, and another order in each. So a few runs have every item, and in many combinations.
+    /// See [`deal`].
     pub(super) fn deal<T: Clone>(self, items: &[T], hand: usize, seed: u64, number: u64) -> Vec<T> {
-        if items.is_empty() {
-            return Vec::new();
-        }
-        let (first, length) = (
-            u128::from(seed.wrapping_sub(1)) * hand as u128,
-            items.len() as u128,
-        );
-        let round = |later: u64| {
-            let mut order = items.to_vec();
-            order.shuffle(&mut self.rng(((first / length) as u64).wrapping_add(later), number + (1 << 31)));
-            order
-        };
-        let order = round(0).into_iter().skip((first % length) as usize);
-        order.chain(round(1)).collect()
+        deal(self as u64, items, hand, seed, number)
     }
+}
+
+fn rng(topic: u64, seed: u64, number: u64) -> ChaCha8Rng {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    rng.set_stream(topic << 32 | number);
+    rng
+}
+
+/// All items, in the order in which a run that takes `hand` of them should try them. Consecutive seeds take consecutive items of a sequence
+/// that has each item once in each round, and another order in each. So a few runs have every item, and in many combinations.
+pub(super) fn deal<T: Clone>(topic: u64, items: &[T], hand: usize, seed: u64, number: u64) -> Vec<T> {
+    if items.is_empty() {
+        return Vec::new();
+    }
+    let (first, length) = (
+        u128::from(seed.wrapping_sub(1)) * hand as u128,
+        items.len() as u128,
+    );
+    let round = |later: u64| {
+        let mut order = items.to_vec();
+        order.shuffle(&mut rng(
+            topic,
+            ((first / length) as u64).wrapping_add(later),
+            number + (1 << 31),
+        ));
+        order
+    };
+    let order = round(0).into_iter().skip((first % length) as usize);
+    order.chain(round(1)).collect()
 }
 
 /// A map with choices, and how often it is drawn in relation to the others in its list.

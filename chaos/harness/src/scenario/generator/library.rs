@@ -133,7 +133,14 @@ impl Library {
 
     /// For each version up to the highest `since`, the library without the entries of later versions.
     pub(super) fn by_version(mut self) -> Vec<Library> {
-        let changed = self.runs.versions.keys().copied().fold(1, u32::max);
+        let of_workloads = crate::workloads::KINDS.iter().map(|kind| kind.info().since);
+        let changed = self
+            .runs
+            .versions
+            .keys()
+            .copied()
+            .chain(of_workloads)
+            .fold(1, u32::max);
         let newest = self
             .lists()
             .into_iter()

@@ -25,15 +25,15 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use storefile::model::Episodes;
 
-use self::choice::{Read, Topic, Weighted, decide};
+use self::choice::{Read, Topic, Weighted, deal, decide};
 use self::draft::Draft;
 use self::library::{Background, Library};
 use self::limits::Limits;
 use super::admit::Site;
-use super::locks::Locks;
-use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store, Transactions};
+use super::{Faults, Problem, Scenario, Services, Share, Spanned, Store};
 use crate::fault::episode::{Episode, Step};
 use crate::store::Capability;
+use crate::workloads::KINDS;
 
 /// Steps are drawn without knowing the state of the cluster: many wait for an event that does not come, or find their node down.
 const EFFECTIVE_FAULTS_DEFAULT: Share = Share(40);
@@ -49,8 +49,6 @@ const ATTEMPTS: usize = 12;
 const REMOVALS: [bool; 5] = [true, true, false, false, false];
 /// One of five restores a node from a backup, if the store has to survive that.
 const RESTORES: [bool; 5] = [true, false, false, false, false];
-/// Two of three have clients of locks. These never pause, so the store is only idle in the others.
-const LOCKS: [bool; 3] = [true, true, false];
 /// One of three probes the services of a node before it is restarted. The others leave a node as it is from one episode to the next.
 const SERVICES: [Services; 3] = [Services::BeforeRestarts, Services::All, Services::All];
 
@@ -190,20 +188,8 @@ impl Generator {
         if self.version() > 1 && may_draw_services && scenario.services() == Services::All {
             scenario.checks.services = Some(Topic::Services.deal(&SERVICES, 1, seed, 0)[0]);
         }
-        if self.version() > 1
-            && scenario.workload.locks.is_none()
-            && scenario.fast_clock().is_none()
-            && self.offers(Capability::Locks, &scenario.cluster.target)
-            && Topic::Locks.deal(&LOCKS, 1, seed, 0)[0]
-        {
-            scenario.workload.locks = Locks::default_for(&scenario.cluster.target);
-        }
-        if self.version() > 1
-            && scenario.workload.transactions.is_none()
-            && self.offers(Capability::Transactions, &scenario.cluster.target)
-            && Topic::Transactions.deal(&[true, false], 1, seed, 0)[0]
-        {
-            scenario.workload.transactions = Transactions::drawn_for(&scenario.cluster.target);
+        if self.offers(Capability::Workloads, &scenario.cluster.target) {
+            scenario.draw_workloads(self.version(), seed);
         }
         let limits = Limits {
             scenario: &scenario,
@@ -237,6 +223,21 @@ impl Library {
 }
 
 impl Scenario {
+    /// Adds some of the workloads that the store file declares.
+    fn draw_workloads(&mut self, version: u32, seed: u64) {
+        let (file, is_fast) = (self.cluster.target.file(), self.fast_clock().is_some());
+        self.choose_workloads(|chosen| {
+            for kind in KINDS {
+                let info = kind.info();
+                let fits =
+                    file.is_some_and(info.is_declared) && !(is_fast && info.needs_real_clock.is_some());
+                if fits && info.since <= version && kind.place(chosen).is_none() {
+                    kind.set(chosen, deal(info.topic, info.drawn_in, 1, seed, 0)[0]);
+                }
+            }
+        });
+    }
+
     /// The scenario whose generator, if it has one, draws nothing that needs this capability, unless this machine `has_it`.
     pub(crate) fn drawing_if(mut self, capability: Capability, has_it: impl FnOnce() -> bool) -> Scenario {
         if let Faults::Episodes(generator) = &mut self.faults

@@ -28,8 +28,7 @@ pub(super) fn problems(scenario: &Scenario) -> Vec<Problem> {
     problems.extend(admit::by_store(scenario).iter().map(Refusal::problem));
     check_workload(scenario, &mut problems);
     super::clock_rate::check(scenario, &mut problems);
-    super::locks::check(scenario, &mut problems);
-    super::transactions::check(scenario, &mut problems);
+    scenario.workloads().lint(&mut problems);
     if let Some(limits) = &scenario.checks.latency {
         super::latency::check_limits(limits, &mut problems);
     }

@@ -17,10 +17,11 @@ use server::faults::DamageKind;
 use tokio::time::timeout;
 
 use super::{CRASH_CHECK_INTERVAL, Processes, process};
+use crate::analysis::timeline::DamageLog;
 use crate::cluster::damage::Damage;
 use crate::cluster::{Cluster, ClusterError, DataCopy};
 use crate::node::Cause;
-use crate::testbed::{DamageLog, Injection, Result};
+use crate::testbed::{Injection, Result};
 
 /// The damage of one node, and the means to repair it.
 pub(super) struct DamagedNode {

@@ -8,7 +8,6 @@ use std::path::Path;
 
 use edges::secrets::{mask_known, mask_settings};
 use record::answers::ANSWERS_FILE;
-use record::transaction::TRANSACTIONS_FILE;
 use record::{
     HISTORY_FILE, MANIFEST_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError, RunFolder, TIMELINE_FILE,
     Timeline, Verdict,
@@ -17,26 +16,21 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::read::{FolderError, SavedRun, Terms};
 use super::deadlines::WrittenDeadlines;
-use super::{CheckOptions, Judgement, RunRecord, measure, replicas};
-use crate::locks::LOCKS_FILE;
+use super::{CheckOptions, Judgement, RunRecord, validity, with_timeline};
 use crate::scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
+use crate::workloads::KINDS;
 
 pub(crate) const FACTS_FILE: &str = "facts.json";
-/// The files that a verdict is made from. Not every run has all of them.
-pub(crate) const RECORD_FILES: [&str; 10] = [
-    MANIFEST_FILE,
-    SCENARIO_FILE,
-    STORE_FILE,
-    FACTS_FILE,
-    TIMELINE_FILE,
-    HISTORY_FILE,
-    OBSERVATIONS_FILE,
-    ANSWERS_FILE,
-    LOCKS_FILE,
-    TRANSACTIONS_FILE,
-];
 /// The version of `facts.json`. A new field with a default needs no new one.
 const FORMAT: u32 = 1;
+
+/// The files that a verdict is made from. Not every run has all of them.
+pub(crate) fn record_files() -> impl Iterator<Item = &'static str> {
+    let histories = Vec::from_iter(entries(&RunRecord::default()).map(|(file, _)| file));
+    [MANIFEST_FILE, SCENARIO_FILE, STORE_FILE, FACTS_FILE]
+        .into_iter()
+        .chain(histories)
+}
 
 /// Reads a run folder or a packed run, and judges it as its run did. That needs nothing outside the folder, and starts no program.
 pub(crate) fn judge_folder(path: &Path) -> Result<Judgement, FolderError> {
@@ -136,19 +130,12 @@ pub(crate) fn write_record(
         folder.write_load(load)?;
     }
     folder.write_answers(&record.answers)?;
-    if let Some((locks, _)) = scenario.locks() {
-        crate::locks::write_history(folder, locks.ttl(&scenario.cluster.target), &record.locks)?;
+    for kind in KINDS {
+        kind.write(&scenario.workloads(), &record.histories, folder)?;
     }
-    if scenario.workload.transactions.is_some() {
-        crate::transactions::write_history(folder, &record.transactions)?;
-    }
-    let nodes = replicas(
-        &record.nodes,
-        &scenario.guarantees(&record.settings_in_force),
-        &record.samples,
-    );
     // The judge will meet the same panic, and report it. The record is kept for a build that is mended.
-    let phases = crate::panics::catch(|| measure(scenario, &nodes, record).phases).unwrap_or_default();
+    let phases = crate::panics::catch(|| with_timeline(scenario, record, |run| validity::phases(run.record)))
+        .unwrap_or_default();
     let mut timeline = Timeline {
         phases,
         faults: record.windows.clone(),
@@ -162,7 +149,7 @@ pub(crate) fn write_record(
         format: FORMAT,
         entries: entries(record)
             .map(|(file, count)| (file.to_owned(), count))
-            .into(),
+            .collect(),
         unfinished: None,
         observed: Some(&*record),
     };
@@ -188,14 +175,15 @@ fn mask_errors(record: &mut RunRecord) {
     record.errors.mask();
 }
 
-fn entries(record: &RunRecord) -> [(&'static str, usize); 6] {
-    let completions = record.transactions.iter().filter(|one| one.completion.is_some());
-    [
+fn entries(record: &RunRecord) -> impl Iterator<Item = (&'static str, usize)> {
+    let own = [
         (HISTORY_FILE, record.events.len()),
         (OBSERVATIONS_FILE, record.observations.len()),
         (ANSWERS_FILE, record.answers.len()),
-        (LOCKS_FILE, record.locks.len()),
-        (TRANSACTIONS_FILE, record.transactions.len() + completions.count()),
         (TIMELINE_FILE, record.windows.len() + record.samples.len()),
-    ]
+    ];
+    let of_workloads = KINDS
+        .iter()
+        .map(|kind| (kind.file(), kind.lines(&record.histories)));
+    own.into_iter().chain(of_workloads)
 }

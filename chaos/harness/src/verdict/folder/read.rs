@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use checker::history::LoadError;
 use checker::history::read::locate;
 use record::answers::ANSWERS_FILE;
-use record::transaction::TRANSACTIONS_FILE;
 use record::{
     CheckName, Event, EvidenceLevel, HISTORY_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError,
     RunFolder, RunKind, TIMELINE_FILE, Verdict,
@@ -16,11 +15,10 @@ use serde::Deserialize;
 use super::{FACTS_FILE, FORMAT, Facts, Unfinished, entries};
 use crate::analysis::history::FIRST_STRONG_READER;
 use crate::fault::RandomKind;
-use crate::locks::LOCKS_FILE;
 use crate::scenario::{Demands, NamedChecks, Scenario, ScenarioError};
 use crate::syntax::{Span, Within};
-use crate::transactions::Transaction;
 use crate::verdict::{CheckOptions, Incomplete, Judgement, RunRecord, judge};
+use crate::workloads::KINDS;
 
 /// Why a run folder cannot be judged.
 #[derive(Debug, thiserror::Error)]
@@ -92,9 +90,8 @@ impl SavedRun {
         let has_facts = observed.is_some();
         let mut record = observed.unwrap_or_else(|| from_manifest(&scenario, manifest.as_ref()));
         let mut cut_files = read_other_files(folder, &scenario, &mut record)?;
-        let short = entries(&record)
-            .into_iter()
-            .filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
+        let short =
+            entries(&record).filter(|(file, found)| expected.get(*file).is_some_and(|count| found < count));
         cut_files.extend(short.map(|(file, _)| file));
         cut_files.extend((has_facts && record.windows.len() != record.plan.len()).then_some(TIMELINE_FILE));
         cut_files.extend(has_lost_facts.then_some(FACTS_FILE));
@@ -224,34 +221,20 @@ fn read_other_files(
         .map(|lines| lines.events)
         .unwrap_or_default();
     record.answers = folder.read_answers()?;
-    record.locks = crate::locks::read_history(folder)?;
-    let transactions = folder.read_transactions()?;
     let timeline = match folder.read_timeline() {
         Err(RecordError::Malformed { .. }) => None,
         timeline => Some((timeline?.unwrap_or_default(), folder.read_episodes()?)),
     };
-    let cut = [
-        (TIMELINE_FILE, timeline.is_none()),
-        (HISTORY_FILE, is_cut),
-        (
-            LOCKS_FILE,
-            scenario.locks().is_some() && !folder.file(LOCKS_FILE).is_file(),
-        ),
-        (
-            TRANSACTIONS_FILE,
-            scenario.workload.transactions.is_some()
-                && transactions.as_ref().is_none_or(|lines| lines.torn.is_some()),
-        ),
-    ];
-    record.transactions = Transaction::all(transactions.map(|lines| lines.events).unwrap_or_default());
+    let mut cut = Vec::from_iter(timeline.is_none().then_some(TIMELINE_FILE));
+    cut.extend(is_cut.then_some(HISTORY_FILE));
+    for kind in scenario.workload.beside().kinds() {
+        cut.extend(kind.read(&mut record.histories, folder)?.then_some(kind.file()));
+    }
     let (timeline, episodes) = timeline.unwrap_or_default();
     (record.windows, record.samples) = (timeline.faults, timeline.samples);
     (record.final_reads_from, record.halt) = (timeline.final_reads_from, timeline.halt);
     record.episodes = episodes;
-    Ok(cut
-        .into_iter()
-        .filter_map(|(file, is_cut)| is_cut.then_some(file))
-        .collect())
+    Ok(cut)
 }
 
 /// The events of the history, which the user may have compressed, and whether it is missing or truncated.
@@ -277,8 +260,8 @@ fn drop_reads_beyond_the_load(events: &mut Vec<Event>) {
 
 /// The checks of histories that an incomplete record does not decide. If it `has_open_end`, its files end at different times.
 fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<CheckName> {
-    // These need the counts of the clients, and the stalls of the machine.
-    let mut checks = vec![CheckName::Integrity, CheckName::LockExpiry];
+    // That needs the counts of the clients.
+    let mut checks = vec![CheckName::Integrity];
     let is_cut = |file| cut_files.contains(&file) || cut_files.contains(&TIMELINE_FILE);
     // These compare one file with another, so a missing line would look like a wrong answer.
     if has_open_end || [OBSERVATIONS_FILE, ANSWERS_FILE].into_iter().any(is_cut) {
@@ -290,16 +273,16 @@ fn unfounded(record: &RunRecord, cut_files: &[&str], has_open_end: bool) -> Vec<
         ]);
     }
     // Only the plan says how wrong a clock was.
-    if is_cut(LOCKS_FILE)
-        || record
-            .windows
-            .iter()
-            .any(|window| window.kind == RandomKind::Clock.name())
-    {
-        checks.extend([CheckName::MutualExclusion, CheckName::FencingTokens]);
-    }
-    if record.transactions.is_empty() || cut_files.contains(&TIMELINE_FILE) {
-        checks.extend([CheckName::Isolation, CheckName::LostAppends]);
+    let has_skews = record
+        .windows
+        .iter()
+        .any(|window| window.kind == RandomKind::Clock.name());
+    for kind in KINDS {
+        let lacks_all = kind.lines(&record.histories) == 0 || cut_files.contains(&TIMELINE_FILE);
+        let names = kind.info().checks.iter().map(|(name, _)| *name);
+        checks.extend(
+            names.filter(|name| lacks_all || kind.needs_facts(*name, is_cut(kind.file()), has_skews)),
+        );
     }
     checks
 }

@@ -187,7 +187,9 @@ impl Story {
     /// The leading anomaly, and whether it is allowed. The checks have to agree.
     #[track_caller]
     fn finding(&self, cluster: &str) -> Option<(AnomalyKind, bool)> {
-        let Judged { checks, anomalies } = self.judge(cluster, &Demands::default());
+        let Judged {
+            checks, anomalies, ..
+        } = self.judge(cluster, &Demands::default());
         let found = anomalies.first().map(|first| (first.kind, first.allowed));
         assert_eq!(
             checks.iter().any(is_violation),
@@ -536,7 +538,9 @@ fn a_demand_forbids_what_the_manual_allows() {
             (&no_loss, "lost_writes: none"),
             (&Demands::default().or_strict(true), "--strict"),
         ] {
-            let Judged { checks, anomalies } = story.judge("target: redis", demands);
+            let Judged {
+                checks, anomalies, ..
+            } = story.judge("target: redis", demands);
             assert!(checks.iter().any(is_violation) && !anomalies[0].allowed);
             assert!(anomalies[0].demand.as_ref().unwrap().contains(source));
             assert!(
@@ -574,7 +578,9 @@ fn a_loss_is_called_a_loss_even_if_its_key_is_written_again() {
             Some((AnomalyKind::ReadsOfLostWrites, true)),
             "{cluster}"
         );
-        let Judged { checks, anomalies } = story.judge(cluster, &Demands::default());
+        let Judged {
+            checks, anomalies, ..
+        } = story.judge(cluster, &Demands::default());
         let judgement = crate::verdict::Judgement::new(checks, anomalies, Some("none lost".to_owned()));
         assert_eq!(
             judgement.verdict.reason,

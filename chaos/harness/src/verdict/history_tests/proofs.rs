@@ -10,7 +10,9 @@ fn judged(story: &Story) -> Judged {
 #[test]
 fn a_loss_is_proved_by_the_first_read_that_misses_the_write() {
     let story = Story::default().write(19_600, "a").read(19_700, "n1", Some("a"));
-    let Judged { checks, anomalies } = judged(
+    let Judged {
+        checks, anomalies, ..
+    } = judged(
         &story
             .read(20_100, "n3", None)
             .read(50_000, "n1", None)

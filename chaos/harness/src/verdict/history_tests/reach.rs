@@ -452,7 +452,13 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
             demands,
             timeline: &Timeline::new(events, guarantees, demands, false),
         };
-        let checks = crate::verdict::nodes::invariant_checks(&scenario, &record, context);
+        let (scenario, record, writes) = (&scenario, &record, &Default::default());
+        let checks = crate::verdict::nodes::invariant_checks(crate::verdict::Run {
+            scenario,
+            record,
+            writes,
+            context,
+        });
         let check = checks
             .iter()
             .find(|check| check.name == CheckName::Monotonic)

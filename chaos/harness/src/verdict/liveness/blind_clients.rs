@@ -1,4 +1,4 @@
-//! Groups of clients that ask too seldom, or wait too briefly, to see that a store serves.
+//! Clients that do not work, ask too seldom, or wait too briefly, to see that a store serves.
 
 use std::time::Duration;
 
@@ -27,6 +27,10 @@ impl Facts<'_> {
             CheckName::NodesServe => (true, true),
             _ => return None,
         };
+        let mut breaks = self.record.client_breaks.iter();
+        if breaks.any(|one| one.from <= period.until && one.until >= period.from) {
+            return Some("the client program did not work all that time");
+        }
         let groups = || self.scenario.workload.groups.iter();
         let write_share = |group: &Group| 1.0 - f64::from(group.mix.get) / group.mix.total() as f64;
         let anywhere = groups().filter(|group| group.is_anywhere(self.scenario.cluster.nodes.value));
@@ -59,12 +63,8 @@ impl Facts<'_> {
 
     /// The delays in the middle of `period` that are too short to excuse the store.
     pub(super) fn tolerated_delay(&self, period: Period) -> Duration {
-        let middle = period.from.midpoint(period.until);
-        let faults = self.record.windows.iter().zip(&self.record.plan);
-        faults
-            .filter(|(window, _)| window.injecting <= middle && window.healed.is_none_or(|at| at > middle))
-            .filter(|(window, _)| window.injected.is_some())
-            .filter_map(|(_, fault)| self.scenario.tolerance().harmless_delay(&fault.kind))
-            .sum()
+        self.timeline
+            .availability
+            .harmless_delay(period.from.midpoint(period.until))
     }
 }

@@ -4,22 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use record::answers::{Answer, Cause, Refusal, Refused};
 use record::format::count_all;
-use record::{CheckName, CheckStatus, Function, Nanos, Observation};
+use record::{CheckName, CheckStatus, Nanos, Observation};
 
-use super::last_error::{self, Errors};
-use super::{Facts, TimedCheck, conclude};
+use super::{Facts, TimedCheck, conclude, last_error};
 use crate::analysis::attempts::{Attempts, NodeServices};
+use crate::analysis::timeline::Needs;
 use crate::analysis::writes::Writes;
 use crate::analysis::{Period, seconds};
-use crate::fault::Needs;
-use crate::locks::LockOutcome;
-use crate::scenario::{At, Group};
+use crate::scenario::Group;
 use crate::verdict::RunRecord;
+use crate::workloads::KINDS;
 
 /// An auxiliary client may run into this many timeouts at nodes that were unavailable before: it asks one node at a time.
 const TIMEOUTS_LOST: Nanos = 2;
-/// A short transaction on a new connection takes eight round trips.
-const DELAYS_PER_TRANSACTION: u32 = 16;
+/// A request of a workload may take eight round trips, as a short transaction does on a new connection.
+const DELAYS_PER_REQUEST: u32 = 16;
 
 /// When a watch of all keys was told that the changes are compacted which it has then skipped. That is its answer to these changes.
 fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
@@ -43,48 +42,8 @@ fn compactions(record: &RunRecord) -> impl Iterator<Item = Nanos> {
     })
 }
 
-/// The attempts of transactions and locks, by kind of request, each with the words for an outage and its errors. Clients that stay with some nodes are left
-/// out: a store may serve them only while those lead.
-fn requests<'a>(facts: &Facts<'a>) -> Vec<(&'static str, Attempts, Errors<'a>)> {
-    let (record, scenario) = (facts.record, facts.scenario);
-    let acquires = record.locks.iter().filter(|one| one.f == Function::Acquire);
-    let errors = acquires.clone().filter_map(|one| match &one.outcome {
-        LockOutcome::Fail { error } | LockOutcome::Unknown { error } => Some((one.completed, error.as_str())),
-        _ => None,
-    });
-    let acquires = acquires.map(|one| {
-        let (from, until) = (one.invoked, one.completed);
-        (Period { from, until }, one.is_grant() || one.is_refusal())
-    });
-    let transactions = |what, writes: bool| {
-        let alike = record.transactions.iter().filter(|one| one.writes() == writes);
-        let ends = alike.clone().filter_map(|one| one.completion.as_ref());
-        let errors = ends.filter_map(|end| Some((end.time, end.error.as_deref()?)));
-        let attempts = alike.map(|one| {
-            let until = one.completion.as_ref().map_or(Nanos::MAX, |end| end.time);
-            let from = one.invocation.time;
-            (Period { from, until }, one.committed().is_some())
-        });
-        (what, Attempts::of(attempts), errors.collect())
-    };
-    let mut all = vec![(
-        "no acquire of a lock was answered",
-        Attempts::of(acquires),
-        errors.collect(),
-    )];
-    let workload = scenario.workload.transactions.as_deref();
-    if workload.is_some_and(|workload| match workload.at.value {
-        At::Any | At::Leader => true,
-        At::EachNode => workload.clients.value >= scenario.cluster.nodes.value,
-        At::Node(_) => false,
-    }) {
-        all.push(transactions("no transaction that writes committed", true));
-        all.push(transactions("no transaction that only reads committed", false));
-    }
-    all
-}
-
-/// Reads, transactions and locks are answered while the same majority is available; scans, watches and sessions while all nodes are.
+/// Reads and the requests of each workload are answered while the same majority is available; scans, watches and sessions while all
+/// nodes are.
 pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let name = CheckName::ServesClients;
     let (mut watches, mut scans, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
@@ -114,40 +73,31 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<TimedCheck> {
     let silence = |what: &str, attempts: &Attempts, needs, calm: &[Period]| {
         // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
         attempts.answered_before(Nanos::MAX)?;
-        let due = facts.during_load_from(facts.start.saturating_sub(lost), needs);
+        let from = facts
+            .load()
+            .from
+            .saturating_sub(lost)
+            .max(facts.record.load.started);
+        let due = Vec::from_iter(facts.due(needs, Period { from, ..facts.load() }));
         let outage = attempts.first_outage(&due, patience, calm)?;
         // An outage of the whole store is a finding of its reads and writes.
         let (from, until) = (outage.from, outage.until - facts.limit);
         let is_due = facts.writes.count_acked(from, until) > 0 || reads.has_answer(Period { from, until });
-        is_due.then(|| facts.missed(name, outage, patience, &facts.although(what, outage, needs)))
+        is_due.then(|| facts.overdue(name, what, outage, needs, patience))
     };
     // These clients repeat their requests by themselves, so no fault can lose one for good.
-    let always = Period {
-        from: 0,
-        until: Nanos::MAX,
-    };
-    let auxiliary = auxiliary
-        .iter()
-        .filter_map(|(what, attempts)| silence(what, attempts, Needs::AllNodes, &[always]));
-    let requests = requests(facts)
-        .into_iter()
-        .filter_map(|(what, attempts, errors)| {
-            let mut missed = silence(what, &attempts, Needs::Majority, &facts.calm)?;
-            if facts.tolerated_delay(missed.period?) * DELAYS_PER_TRANSACTION
-                > facts.scenario.workload.timeout.0
-            {
-                missed.check.status = CheckStatus::Inconclusive;
-                missed.check.detail += "; but they may not fit into their `timeout` with the delays in force";
-            }
-            Some(missed.with_last_error(&errors))
-        });
-    let reads = outage(
-        facts,
-        name,
-        &facts.services.reads,
-        Needs::Majority,
-        "no read was answered",
-    );
+    let auxiliary = auxiliary.iter();
+    let auxiliary =
+        auxiliary.filter_map(|(what, attempts)| silence(what, attempts, Needs::AllNodes, &[Period::ALWAYS]));
+    let (plan, histories) = (facts.scenario.workloads(), &facts.record.histories);
+    let requests = KINDS.iter().flat_map(|kind| kind.requests(&plan, histories));
+    let requests = requests.filter_map(|(what, attempts, errors)| {
+        let missed = silence(what, &attempts, Needs::Majority, &facts.calm)?;
+        let is_slow = facts.tolerated_delay(missed.period?) * DELAYS_PER_REQUEST > plan.timeout;
+        let doubt = is_slow.then_some("they may not fit into their `timeout` with the delays in force");
+        Some(missed.unless(doubt).with_last_error(&errors))
+    });
+    let reads = outage(facts, name, reads, Needs::Majority, "no read was answered");
     let reads = reads.map(|missed| missed.with_last_error(&last_error::of_keys(&facts.record.events, true)));
     // Readers that stay with a single node show nothing about the others.
     let (groups, nodes) = (
@@ -175,12 +125,10 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<TimedCheck> {
         ),
     ];
     let name = CheckName::NodesServe;
-    let nodes = facts
-        .nodes
-        .iter()
-        .map(|node| facts.services.nodes.get_key_value(node.as_str()));
+    let nodes = facts.timeline.replicas.iter();
+    let nodes = nodes.map(|node| facts.services.nodes.get_key_value(node.as_str()));
     let nodes: Vec<_> = nodes.collect::<Option<_>>()?;
-    let calm_until = facts.first_disturbance();
+    let calm_until = facts.timeline.availability.disturbed_from.unwrap_or(facts.end);
     let is_everywhere = |(service, _): &(Service, &str)| {
         // The nodes must have served at the same time, and not as successive leaders.
         let answered = nodes
@@ -229,17 +177,5 @@ fn outage(
     what: &str,
 ) -> Option<TimedCheck> {
     let outage = attempts.first_outage(&facts.during_load(needs), facts.limit, &facts.calm)?;
-    Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
-}
-
-impl Facts<'_> {
-    /// When the first fault began that does more than delay messages or syncs.
-    fn first_disturbance(&self) -> Nanos {
-        let faults = self.record.windows.iter().zip(&self.record.plan);
-        let disturbing = faults.filter(|(_, fault)| fault.kind.delay().is_none());
-        disturbing
-            .map(|(window, _)| window.injecting)
-            .min()
-            .unwrap_or(self.end)
-    }
+    Some(facts.overdue(name, what, outage, needs, facts.limit))
 }

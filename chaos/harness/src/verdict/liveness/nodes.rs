@@ -6,9 +6,8 @@ use record::{CheckName, CheckStatus, Nanos};
 use super::{Facts, TimedCheck, conclude};
 use crate::analysis::lag::{Applied, Lag};
 use crate::analysis::recovery::Leaders;
-use crate::analysis::timeline::Events;
+use crate::analysis::timeline::Needs;
 use crate::analysis::{Period, seconds};
-use crate::fault::Needs;
 use crate::store::Assumption;
 
 /// A leader that lasts for less than this part of the deadline has not ended the elections.
@@ -25,9 +24,9 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
             .iter()
             .any(|sample| sample.node == *node && sample.applied > 0)
     };
-    let obstacle = if facts.nodes.len() < 2 {
+    let obstacle = if facts.timeline.replicas.len() < 2 {
         return endless_wait(facts);
-    } else if !facts.nodes.iter().all(has_index) {
+    } else if !facts.timeline.replicas.iter().all(has_index) {
         Some("not every node reports an index")
     } else if !facts
         .scenario
@@ -59,8 +58,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
             ),
             None => format!("{} did not report its state", lag.node),
         };
-        let what = facts.although(&what, lag.period, Needs::Node(lag.node));
-        facts.missed(name, lag.period, limit, &what)
+        facts.overdue(name, &what, lag.period, Needs::Node(lag.node), limit)
     });
     let passed = format!("no node stayed behind for {} without a fault", seconds(limit));
     Some(conclude(
@@ -73,16 +71,13 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
 /// The periods within which indexes can be compared, each with the leaders whose history they count. A store that has only one history, or
 /// no leaders, has one period without any.
 fn histories<'a>(facts: &'a Facts<'_>) -> Vec<(Period, Vec<&'a str>)> {
-    let record = facts.record;
     let mut periods = Vec::new();
-    if facts.scenario.guarantees(&record.settings_in_force).may_fork() {
-        let events = Events {
-            faults: &record.windows,
-            effects: &facts.effects,
-            samples: &record.samples,
-            replicas: facts.nodes,
-        };
-        periods = events.replication().periods();
+    if facts
+        .scenario
+        .guarantees(&facts.record.settings_in_force)
+        .may_fork()
+    {
+        periods = facts.timeline.replication.periods();
         periods.retain(|(_, leaders)| !leaders.is_empty());
     }
     if periods.is_empty() {
@@ -97,7 +92,7 @@ fn lags<'a>(facts: &Facts<'a>, period: Period, leader: Option<&str>) -> Vec<Lag<
     if period.length() < facts.copy_limit {
         return Vec::new();
     }
-    let nodes = facts.nodes.iter().map(|node| {
+    let nodes = facts.timeline.replicas.iter().map(|node| {
         let stretches = facts.during_load(Needs::Node(node)).into_iter();
         Applied::of(
             node,
@@ -119,17 +114,10 @@ fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<
     let settle_time = facts.scenario.tolerance().settle_time.unwrap_or_default();
     let limit = facts.copy_limit + settle_time.as_nanos() as Nanos;
     let [old, .., new] = leaders else { return None };
-    let mut calm = facts
-        .during_load(Needs::AllNodes)
-        .into_iter()
-        .map(|stretch| stretch.within(period));
+    let mut calm = facts.due(Needs::AllNodes, period.within(facts.load()));
     let calm = calm.find(|calm| calm.length() > limit)?;
-    let what = facts.although(
-        &format!("neither of the leaders {old} and {new} followed the other"),
-        calm,
-        Needs::AllNodes,
-    );
-    Some(facts.missed(CheckName::CatchesUp, calm, limit, &what))
+    let what = format!("neither of the leaders {old} and {new} followed the other");
+    Some(facts.overdue(CheckName::CatchesUp, &what, calm, Needs::AllNodes, limit))
 }
 
 /// The result if the wait for recovery after an episode timed out. The wait before the first episode shows that such a wait can succeed.
@@ -145,20 +133,15 @@ fn endless_wait(facts: &Facts<'_>) -> Option<TimedCheck> {
     let nodes = wait
         .not_serving
         .iter()
-        .filter(|node| facts.nodes.contains(node) && !facts.record.errors.damage.covers(node, until));
+        .filter(|node| facts.timeline.replicas.contains(node) && !facts.timeline.damage.covers(node, until));
     let nodes = nodes.map(|node| (Needs::Node(node), format!("{node} was not of use again")));
     let cluster = wait.not_serving.is_empty();
     let cluster = cluster.then(|| (Needs::Majority, "the cluster was not of use again".to_owned()));
     nodes.chain(cluster).find_map(|(needs, what)| {
-        let stretches = facts.availability.stretches(needs).into_iter();
-        let mut due = stretches.map(|stretch| stretch.within(Period { from, until }));
-        let due = due.find(|due| due.length() > limit)?;
-        Some(facts.missed(
-            CheckName::CatchesUp,
-            due,
-            limit,
-            &facts.although(&what, due, needs),
-        ))
+        let due = facts
+            .due(needs, Period { from, until })
+            .find(|due| due.length() > limit)?;
+        Some(facts.overdue(CheckName::CatchesUp, &what, due, needs, limit))
     })
 }
 
@@ -171,13 +154,13 @@ pub(super) fn elections_end(facts: &Facts<'_>) -> TimedCheck {
     }
     let (leaders, limit) = (Leaders::from_samples(&facts.record.samples), facts.limit);
     let tenure = limit / TENURES_PER_DEADLINE;
-    let churns = facts.availability.steady_periods();
+    let churns = facts.timeline.availability.steady_periods();
     let churns = churns.filter_map(|period| leaders.longest_churn(period.within(facts.load()), tenure));
     let missed = churns
         .filter(|(churn, _)| churn.length() > limit)
         .map(|(churn, leaders)| {
             let what = format!("{} replaced each other", count(leaders, "leader"));
-            facts.missed(name, churn, limit, &facts.although(&what, churn, Needs::Majority))
+            facts.overdue(name, &what, churn, Needs::Majority, limit)
         });
     let passed = format!("no series of elections without a fault lasted {}", seconds(limit));
     conclude(name, missed, passed)

@@ -5,27 +5,20 @@ use std::time::Duration;
 use record::{Check, CheckName, CheckStatus, Nanos};
 
 use super::{Facts, every_check};
-use crate::scenario::Scenario;
 use crate::syntax::Within;
+use crate::verdict::Run;
 use crate::verdict::wait::not_awaited;
-use crate::verdict::{Measured, RunRecord};
 
 /// A fault that waits for the store stays for at least this long after a missed deadline.
 const OVERTIME: Nanos = 1_000_000_000;
 
 /// Makes a check inconclusive that passes only with a longer deadline, unless the run has seen the end of what it waited for.
-pub(super) fn doubt_passes(
-    scenario: &Scenario,
-    nodes: &[String],
-    record: &RunRecord,
-    measured: &Measured,
-    checks: &mut Vec<Check>,
-) {
-    let Some(ran) = record.with_own_deadlines(scenario) else {
+pub(super) fn doubt_passes(run: Run<'_>, checks: &mut Vec<Check>) {
+    let Some(ran) = run.record.with_own_deadlines(run.scenario) else {
         return;
     };
-    let facts_of = |scenario| Facts::new(scenario, nodes, record, measured);
-    let Some((asked, own)) = facts_of(scenario).zip(facts_of(&ran)) else {
+    let facts_of = |scenario| Facts::new(Run { scenario, ..run });
+    let Some((asked, own)) = facts_of(run.scenario).zip(facts_of(&ran)) else {
         return;
     };
     for missed in every_check(&own).into_iter().filter(is_missed) {

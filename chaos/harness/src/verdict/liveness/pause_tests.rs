@@ -6,7 +6,7 @@ use record::{EventKind, Function, Observation, StampReply, StampedAnswer, WatchM
 use super::tests::{NONE, SECOND, busy, fails_if, kill, nodes, operation, scenario, violated};
 use super::*;
 use crate::probes::{Miss, NodeService};
-use crate::verdict::measure;
+use crate::verdict::with_timeline;
 
 /// n3 is down from 5 s to 6 s, and all operations fail meanwhile. No write begins within `pause`.
 fn pausing(pause: std::ops::Range<u64>, fails_until: u64) -> RunRecord {
@@ -119,9 +119,7 @@ fn a_miss_of_the_probes_accuses_the_store_unless_something_explains_it() {
             is_wrong: false,
         });
         change(&mut record);
-        let measured = measure(&scenario(""), &nodes(), &mut record);
-        let check =
-            services::extend(&scenario(""), &nodes(), &record, &measured, None).expect("there is a miss");
+        let check = with_timeline(&scenario(""), &mut record, services::check).expect("there is a miss");
         assert!(check.detail.contains("n2"), "{check:?}");
         check.status
     };

@@ -4,8 +4,8 @@ use record::transaction::{Step, TransactionEvent};
 use record::{EventKind, Function};
 
 use super::tests::{NONE, SECOND, action, busy, fails_if, kill, scenario, violated};
-use crate::locks::{LockOperation, LockOutcome};
-use crate::transactions::Transaction;
+use crate::workloads::locks::{LockOperation, LockOutcome, Verb};
+use crate::workloads::transactions::Transaction;
 
 /// The tenths of a second of a load, each with whether it lies between 5 s and `until`.
 fn attempts(until: u64) -> impl Iterator<Item = (u64, bool)> {
@@ -26,7 +26,7 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
                 (Step::Append { key, element }, fails_if(fails)),
                 (read, EventKind::Ok),
             ] {
-                record.transactions.push(Transaction {
+                record.histories.transactions.push(Transaction {
                     invocation: TransactionEvent::new(0, EventKind::Invoke, at, vec![step]),
                     completion: Some(TransactionEvent::new(0, end, at + 1, Vec::new())),
                 });
@@ -43,14 +43,15 @@ fn transactions_that_write_have_to_commit_while_a_majority_is_available() {
 }
 
 #[test]
-fn an_acquire_has_to_be_granted_or_refused_while_a_majority_is_available() {
-    let fail = |until| {
+fn each_request_for_a_lock_has_to_be_answered_while_a_majority_is_available() {
+    let fail = |f, until| {
         let mut record = busy(&[kill(&["n3"], 5 * SECOND, 15 * SECOND)], |_, _, _| EventKind::Ok);
         record
+            .histories
             .locks
             .extend(attempts(until).map(|(at, fails)| LockOperation {
                 client: 0,
-                f: Function::Acquire,
+                f,
                 name: "l".to_owned(),
                 owner: at.to_string(),
                 node: "n1".to_owned(),
@@ -59,13 +60,18 @@ fn an_acquire_has_to_be_granted_or_refused_while_a_majority_is_available() {
                 outcome: if fails {
                     LockOutcome::Fail { error: String::new() }
                 } else {
-                    LockOutcome::Refused { holder: None }
+                    LockOutcome::NotHeld
                 },
             }));
-        violated(&scenario("workload: { timeout: 1s }"), record)
+        violated(
+            &scenario("cluster: { target: etcd }\nworkload: { timeout: 1s, locks: {} }"),
+            record,
+        )
     };
-    assert_eq!(fail(15), ["serves_clients"]);
-    assert_eq!(fail(8), NONE);
+    for f in [Verb::Acquire, Verb::Renew, Verb::Release] {
+        assert_eq!(fail(f, 15), ["serves_clients"]);
+        assert_eq!(fail(f, 8), NONE);
+    }
 }
 
 #[test]

@@ -2,11 +2,11 @@
 
 use record::format::count;
 use record::requests::{Act, Request};
-use record::{CheckName, CheckStatus, Nanos};
+use record::{CheckName, Nanos};
 
 use super::{Facts, TimedCheck, conclude};
+use crate::analysis::timeline::Needs;
 use crate::analysis::{Period, seconds};
-use crate::fault::Needs;
 use crate::store::Assumption;
 
 /// No request is repeated in vain for a whole deadline while its needs are met. Absent if there was none.
@@ -43,9 +43,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
             .unwrap_or(facts.end)
             .min(facts.record.interrupted_at.unwrap_or(Nanos::MAX)),
     };
-    let stretches = facts.availability.stretches(needs).into_iter();
-    let mut waits = stretches.map(|stretch| stretch.within(open));
-    let wait = waits.find(|wait| wait.length() >= limit)?;
+    let wait = facts.due(needs, open).find(|wait| wait.length() >= limit)?;
     let what = match request.act {
         Act::Transfer => format!("leadership was not transferred to {node}"),
         Act::Snapshot => format!("{node} took no snapshot"),
@@ -54,15 +52,10 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
         Act::Removal => format!("{node} was not removed"),
         Act::Replacement => format!("{node} was not replaced"),
     };
-    let what = facts.although(&what, wait, needs);
-    let mut missed = facts.missed(CheckName::RequestsFinish, wait, limit, &what);
     let mut requests = facts.record.requests.iter();
-    if !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
-        && !requests.any(|other| other.act == request.act && other.is_done)
-    {
-        missed.check.status = CheckStatus::Inconclusive;
-        missed.check.detail +=
-            "; but no such request succeeded in this run, so its command in the store file may be wrong";
-    }
-    Some(missed)
+    let is_proven = facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
+        || requests.any(|other| other.act == request.act && other.is_done);
+    let doubt = "no such request succeeded in this run, so its command in the store file may be wrong";
+    let missed = facts.overdue(CheckName::RequestsFinish, &what, wait, needs, limit);
+    Some(missed.unless((!is_proven).then_some(doubt)))
 }

@@ -1,4 +1,4 @@
-//! The part of `serves_again` that rests on probes: each node gives each service when the suite asks for it.
+//! The check `serves_again`: after the load, the store takes a write, and each node gives each service when the suite asks for it.
 
 use std::time::Duration;
 
@@ -6,26 +6,21 @@ use record::{Check, CheckName, CheckStatus};
 
 use super::{Facts, TimedCheck};
 use crate::analysis::seconds;
-use crate::fault::Needs;
+use crate::analysis::timeline::Needs;
 use crate::probes::{Miss, NodeService};
 use crate::scenario::Scenario;
 use crate::store::Assumption;
 use crate::verdict::wait::not_awaited;
-use crate::verdict::{Measured, RunRecord};
+use crate::verdict::{Run, RunRecord};
 
-/// Extends what the final reads and the last write have shown, if the run got that far.
-pub(in crate::verdict) fn extend(
-    scenario: &Scenario,
-    nodes: &[String],
-    record: &RunRecord,
-    measured: &Measured,
-    final_reads: Option<Check>,
-) -> Option<Check> {
-    let probes = &record.probes;
-    let missed = miss(scenario, record).and_then(|miss| {
-        let facts = Facts::new(scenario, nodes, record, measured)?;
-        Some(judge(&facts, &miss).check)
-    });
+/// What the reads at each node, the last write and the probes have shown, if the run got that far.
+pub(in crate::verdict) fn check(run: Run<'_>) -> Option<Check> {
+    let (record, probes) = (run.record, &run.record.probes);
+    let (unread, _) = record.node_reads.judge(run.scenario, record);
+    let final_reads = unread
+        .filter(|_| !record.ended_for_missing_key)
+        .or_else(|| final_write(run));
+    let missed = miss(run.scenario, record).and_then(|miss| Some(judge(&Facts::new(run)?, &miss).check));
     let has_failed = final_reads
         .as_ref()
         .is_some_and(|check| check.status == CheckStatus::Liveness);
@@ -76,54 +71,41 @@ pub(super) fn miss(scenario: &Scenario, record: &RunRecord) -> Option<Miss> {
 }
 
 /// What the write after the load has shown, if there was one.
-pub(in crate::verdict) fn final_write(
-    scenario: &Scenario,
-    record: &RunRecord,
-    measured: &Measured,
-) -> Option<Check> {
-    let name = CheckName::ServesAgain;
+fn final_write(run: Run<'_>) -> Option<Check> {
+    let (name, scenario, record) = (CheckName::ServesAgain, run.scenario, run.record);
     if record.final_write()? {
         return Some(name.check(
             CheckStatus::Pass,
             "a write after the run was acknowledged".to_owned(),
         ));
     }
-    let what = "the write after the run was not acknowledged, although all faults were over".to_owned()
-        + &super::last_error::of_last_writes(&record.events);
-    let healed = record.windows.iter().filter_map(|window| window.healed).max();
-    let since = healed
-        .max(measured.writes.acked.iter().map(|write| write.acked).max())
-        .unwrap_or(0);
-    let waited = Duration::from_nanos(
-        record
-            .events
-            .last()
-            .map_or(0, |last| last.time.saturating_sub(since)),
+    let since = run
+        .context
+        .timeline
+        .last_healing()
+        .max(run.writes.acked.last().map(|write| write.acked));
+    let ended = record.events.last().map_or(0, |last| last.time);
+    let waited = Duration::from_nanos(ended.saturating_sub(since.unwrap_or(0)));
+    let own_limit = record
+        .with_own_deadlines(scenario)
+        .map(|ran| record.recovery_limit(&ran));
+    let is_longer = |limit: &Duration| *limit > waited && own_limit.is_some_and(|own| Some(*limit) > own);
+    let doubt = record.recovery_limit(scenario).filter(is_longer).map(not_awaited);
+    let what = "the write after the run was not acknowledged, although all faults were over".to_owned();
+    let missed = name.check(
+        CheckStatus::Liveness,
+        what + &super::last_error::of_last_writes(&record.events),
     );
-    let is_longer = |limit| {
-        record
-            .with_own_deadlines(scenario)
-            .is_some_and(|ran| Some(limit) > record.recovery_limit(&ran))
-    };
-    Some(
-        match record
-            .recovery_limit(scenario)
-            .filter(|limit| *limit > waited && is_longer(*limit))
-        {
-            Some(limit) => name.check(
-                CheckStatus::Inconclusive,
-                format!("{what}; but {}", not_awaited(limit)),
-            ),
-            None => name.check(CheckStatus::Liveness, what),
-        },
-    )
+    Some(TimedCheck::from(missed).unless(doubt.as_deref()).check)
 }
 
 /// The result for a service that a node has not given.
 pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
-    let (name, record) = (CheckName::ServesAgain, facts.record);
-    let is_damaged = |node: &String| record.errors.damage.covers(node, miss.period.until);
-    let damaged = facts.nodes.iter().find(|node| is_damaged(node));
+    let (name, timeline) = (CheckName::ServesAgain, facts.timeline);
+    let damaged = timeline
+        .replicas
+        .iter()
+        .find(|node| timeline.damage.covers(node, miss.period.until));
     if miss.is_wrong && damaged.is_none() {
         let node = miss.node.as_deref().unwrap_or("a node");
         let at = seconds(miss.period.until);
@@ -131,8 +113,7 @@ pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
             .check(CheckStatus::Violation, format!("at {node} at {at}, {}", miss.why))
             .into();
     }
-    let stretches = facts.availability.stretches(Needs::AllNodes).into_iter();
-    let mut due = stretches.map(|stretch| stretch.within(miss.period));
+    let mut due = facts.due(Needs::AllNodes, miss.period);
     let due = due.find(|due| due.length() > miss.limit);
     let doubt = match (due, damaged) {
         (_, Some(node)) => format!("the files of {node} were damaged or restored, which may explain that"),
@@ -140,8 +121,7 @@ pub(super) fn judge(facts: &Facts<'_>, miss: &Miss) -> TimedCheck {
         (None, _) => "a fault was still in force".to_owned(),
         _ if is_unproven_command(facts, miss) => "its command in the store file may be wrong".to_owned(),
         (Some(due), None) => {
-            let what = facts.although(&miss.what(), due, Needs::AllNodes);
-            let mut missed = facts.missed(name, due, miss.limit, &what);
+            let mut missed = facts.overdue(name, &miss.what(), due, Needs::AllNodes, miss.limit);
             missed.check.detail += &format!("; the last attempt: {}", miss.why);
             return missed;
         }

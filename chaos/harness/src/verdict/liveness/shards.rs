@@ -4,8 +4,8 @@ use record::{CheckName, CheckStatus};
 use serde::{Deserialize, Serialize};
 
 use super::{Facts, TimedCheck};
+use crate::analysis::timeline::Needs;
 use crate::analysis::{Period, seconds};
-use crate::fault::Needs;
 
 /// A period in which every attempt to write a probe key has failed.
 #[derive(Debug, Clone, Serialize, Deserialize)]

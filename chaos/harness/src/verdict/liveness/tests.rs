@@ -10,8 +10,8 @@ use crate::analysis::writes::AckedWrite;
 use crate::fault::tests::window;
 use crate::fault::{Fault, PlannedFault};
 use crate::scenario::Target;
-use crate::verdict::measure;
 use crate::verdict::tests::empty_record;
+use crate::verdict::with_timeline;
 
 pub(super) const SECOND: Nanos = 1_000_000_000;
 
@@ -68,7 +68,6 @@ fn judge_writes(faults: &[(FaultWindow, PlannedFault)], acked: &[AckedWrite], en
 }
 
 fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos) -> CheckStatus {
-    let (scenario, nodes) = (scenario(""), nodes());
     let mut record = record(faults, end);
     for write in &writes.acked {
         record.events.extend(operation(
@@ -85,9 +84,10 @@ fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos
             tenths.flat_map(|at| operation(Function::Write, "n1", at, at + SECOND / 10, EventKind::Fail));
         record.events.extend(failed);
     }
-    let measured = measure(&scenario, &nodes, &mut record);
-    let facts = Facts::new(&scenario, &nodes, &record, &measured).expect("it has a deadline");
-    writes::check(&Facts { writes, ..facts }).check.status
+    with_timeline(&scenario(""), &mut record, |run| {
+        let facts = Facts::new(run).expect("it has a deadline");
+        writes::check(&Facts { writes, ..facts }).check.status
+    })
 }
 
 pub(super) fn nodes() -> [String; 3] {
@@ -102,7 +102,7 @@ pub(super) fn scenario(more: &str) -> Scenario {
 fn record(faults: &[(FaultWindow, PlannedFault)], end: Nanos) -> RunRecord {
     let mut record = empty_record(&scenario(""));
     (record.windows, record.plan) = faults.iter().cloned().unzip();
-    record.load.ended = end;
+    (record.nodes, record.load.ended) = (nodes().into(), end);
     record
 }
 
@@ -145,8 +145,7 @@ pub(super) fn busy(
 
 /// The names of the checks that find a violation.
 pub(super) fn violated(scenario: &Scenario, mut record: RunRecord) -> Vec<String> {
-    let measured = measure(scenario, &nodes(), &mut record);
-    let checks = checks(scenario, &nodes(), &record, &measured).into_iter();
+    let checks = with_timeline(scenario, &mut record, checks).into_iter();
     let violated = checks.filter(|check| check.status == CheckStatus::Liveness);
     violated.map(|check| check.name).collect()
 }
@@ -372,8 +371,7 @@ fn the_store_file_decides_whether_a_node_has_to_catch_up() {
         for sample in record.samples.iter_mut().filter(|sample| sample.node == "n3") {
             sample.applied = sample.applied.min(applied_max);
         }
-        let measured = crate::verdict::measure(&scenario, &nodes(), &mut record);
-        let mut checks = checks(&scenario, &nodes(), &record, &measured).into_iter();
+        let mut checks = with_timeline(&scenario, &mut record, checks).into_iter();
         checks.find(|check| check.name == "catches_up").unwrap().status
     };
     let copy = stores::builtin::text("etcd").unwrap();

@@ -1,74 +1,79 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
 use record::format::count;
-use record::{CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
+use record::{CheckName, CheckStatus, Nanos};
 
 use super::{Facts, TimedCheck};
 use crate::analysis::recovery::Leaders;
+use crate::analysis::timeline::Needs;
 use crate::analysis::{Period, seconds};
-use crate::fault::Needs;
 use crate::verdict::validity::PHASE_WRITES_MIN;
 
 /// After each fault, as soon as the same majority stays available, a new write is acknowledged within the deadline. While it is
 /// available, the time between acknowledgements never exceeds the deadline either, with or without a fault.
 pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
-    let (windows, limit) = (&facts.record.windows, facts.limit);
-    let mut stretches = facts.availability.stretches(Needs::Majority);
-    stretches.retain(|stretch| stretch.until >= facts.start);
-    for stretch in &mut stretches {
-        stretch.from = stretch.from.max(facts.start);
-    }
-    let mut slowest: Option<(Period, &FaultWindow)> = None;
-    let mut unmeasured = Vec::new();
-    for window in windows {
-        match recovery(facts, &stretches, window) {
-            Recovered::NotRequired => {}
-            Recovered::Unmeasured => unmeasured.push(window.label.as_str()),
+    let (name, limit, from) = (CheckName::RecoversWithin, facts.limit, facts.start);
+    let mut stretches = Vec::from_iter(facts.due(
+        Needs::Majority,
+        Period {
+            from,
+            ..Period::ALWAYS
+        },
+    ));
+    stretches.retain(|stretch| stretch.until >= from);
+    let (mut slowest, mut unmeasured) = (None::<(Period, String)>, Vec::new());
+    for (injected, fault) in facts.timeline.injections() {
+        match recovery(facts, &stretches, injected) {
+            Recovered::Unmeasured => unmeasured.push(fault),
             Recovered::After(took)
-                if slowest.is_some_and(|(slowest, _)| took.length() <= slowest.length()) => {}
-            Recovered::After(took) => slowest = Some((took, window)),
+                if slowest
+                    .as_ref()
+                    .is_none_or(|(other, _)| took.length() > other.length()) =>
+            {
+                slowest = Some((took, fault));
+            }
+            _ => {}
         }
     }
-    let late = slowest
-        .filter(|(took, _)| took.length() > limit)
-        .map(|(took, window)| {
-            let what = format!(
-                "no new write was acknowledged for {} after {} at {}",
-                seconds(took.length()),
-                window.label,
-                seconds(window.injecting),
-            );
-            (took, what)
-        });
-    let outage = || {
-        let outage = first_outage(facts, &stretches)?;
-        Some((
-            outage,
-            facts.although("no write was acknowledged", outage, Needs::Majority),
-        ))
-    };
-    if let Some((period, what)) = late.or_else(outage).or_else(|| trickle(facts)) {
-        return facts.missed(CheckName::RecoversWithin, period, limit, &what);
+    if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
+        let what = format!(
+            "no new write was acknowledged for {} after {fault}",
+            seconds(took.length())
+        );
+        return facts.missed(name, *took, limit, &what);
     }
-    let slowest = slowest.map(|(took, window)| (took.length(), window));
-    let without_quorum = facts.availability.time_without_quorum(facts.end);
-    let (status, detail) = recovered(windows, slowest, &unmeasured, limit, without_quorum);
-    CheckName::RecoversWithin.check(status, detail).into()
+    if let Some(outage) = first_outage(facts, &stretches) {
+        return facts.overdue(name, "no write was acknowledged", outage, Needs::Majority, limit);
+    }
+    if let Some((period, what)) = trickle(facts) {
+        return facts.overdue(name, &what, period, Needs::AllNodes, limit);
+    }
+    if !unmeasured.is_empty() {
+        let detail = format!(
+            "too few writes after {} to measure recovery; raise `duration` or the `rate` of writes",
+            unmeasured.join(", ")
+        );
+        return name.check(CheckStatus::Inconclusive, detail).into();
+    }
+    let recovered = slowest.map_or("no fault required a recovery".to_owned(), |(took, fault)| {
+        let [took, limit] = [took.length(), limit].map(seconds);
+        format!("slowest recovery {took} once a majority was available and a write was waiting (limit {limit}), after {fault}")
+    });
+    let idle = seconds(facts.timeline.availability.time_without_quorum(facts.end));
+    let detail = format!("{recovered}; no progress was required for {idle} in total");
+    name.check(CheckStatus::Pass, detail).into()
 }
 
 /// The time from a fault to the next acknowledged write.
 enum Recovered {
-    /// The fault was not injected, or no majority stayed for long enough afterwards.
+    /// No majority stayed for long enough afterwards.
     NotRequired,
     /// The load ended before the deadline, or its clients did not keep trying to write.
     Unmeasured,
     After(Period),
 }
 
-fn recovery(facts: &Facts<'_>, stretches: &[Period], window: &FaultWindow) -> Recovered {
-    let Some(injected) = window.injected else {
-        return Recovered::NotRequired;
-    };
+fn recovery(facts: &Facts<'_>, stretches: &[Period], injected: Nanos) -> Recovered {
     let (writes, end) = (facts.writes, facts.end);
     for stretch in &stretches[stretches.partition_point(|stretch| stretch.until <= injected)..] {
         let since = injected.max(stretch.from);
@@ -154,76 +159,7 @@ fn trickle(facts: &Facts<'_>) -> Option<(Period, String)> {
         let hung = || facts.services.writes_or_refusals.unanswered(overdue);
         (acked < PHASE_WRITES_MIN && hung() >= PHASE_WRITES_MIN).then(|| {
             let what = format!("only {} succeeded while others hung", count(acked, "write"));
-            (stretch, facts.although(&what, stretch, Needs::AllNodes))
+            (stretch, what)
         })
     })
-}
-
-fn recovered(
-    windows: &[FaultWindow],
-    slowest: Option<(Nanos, &FaultWindow)>,
-    unmeasured: &[&str],
-    limit: Nanos,
-    without_quorum: Nanos,
-) -> (CheckStatus, String) {
-    if !unmeasured.is_empty() {
-        let detail = format!(
-            "too few writes after {} to measure recovery; raise `duration` or the `rate` of writes",
-            unmeasured.join(", ")
-        );
-        return (CheckStatus::Inconclusive, detail);
-    }
-    let Some((took, window)) = slowest else {
-        return (CheckStatus::Pass, "no fault required a recovery".to_owned());
-    };
-    let detail = format!(
-        "slowest recovery {} once a majority was available and a write was waiting (limit {}), after {}; no progress was required for {} in total; {}",
-        seconds(took),
-        seconds(limit),
-        window.label,
-        seconds(without_quorum),
-        fault_costs(windows)
-    );
-    (CheckStatus::Pass, detail)
-}
-
-/// The measured costs of those faults during which progress was required.
-fn fault_costs(windows: &[FaultWindow]) -> String {
-    let required: Vec<&Recovery> = windows
-        .iter()
-        .map(|window| &window.recovery)
-        .filter(|recovery| recovery.progress_required == Some(true))
-        .collect();
-    let mut text = format!(
-        "progress was required during {} of {}",
-        required.len(),
-        count(windows.len(), "fault")
-    );
-    if required.is_empty() {
-        return text;
-    }
-    if let Some(longest) = required.iter().filter_map(|recovery| recovery.new_leader).max() {
-        text += &format!(", new leader within {}", seconds(longest));
-    }
-    let measured = || {
-        required
-            .iter()
-            .filter(|recovery| recovery.throughput_before.is_some())
-    };
-    if measured().count() == 0 {
-        return text + ", their cost in throughput was not measured";
-    }
-    if let Some(longest) = measured().filter_map(|recovery| recovery.throughput_back).max() {
-        text += &format!(", 90 % of throughput restored within {}", seconds(longest));
-    }
-    let never = measured().filter(|recovery| recovery.throughput_back.is_none());
-    match never.count() {
-        0 => {}
-        never => {
-            let times = count(never, "time");
-            text += &format!(" ({times} not before the next fault or the end of the load)");
-        }
-    }
-    let lost: u64 = measured().filter_map(|recovery| recovery.lost_operations).sum();
-    text + &format!(", a shortfall of {}", count(lost, "operation"))
 }

@@ -1,4 +1,4 @@
-//! The requests `acquire` and `release`. They go to the processes of the load.
+//! The requests `acquire`, `renew` and `release`. They go to the processes of the load.
 
 use serde_json::{Value, json};
 
@@ -23,15 +23,22 @@ impl LockClient for Locks {
         })
     }
 
+    fn renew<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
+        let ttl_ms = self.options.ttl.as_millis() as u64;
+        Box::pin(self.if_held(json!({ "f": "renew", "key": name, "owner": owner, "ttl_ms": ttl_ms })))
+    }
+
     fn release<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
-        Box::pin(async move {
-            let request = json!({ "f": "release", "key": name, "owner": owner });
-            Ok(self.send(RequestKind::Swap, request).await?.body() == Executed::Done.encode())
-        })
+        Box::pin(self.if_held(json!({ "f": "release", "key": name, "owner": owner })))
     }
 }
 
 impl Locks {
+    /// Sends a request that only the holder of a lock may make. Returns whether it was executed.
+    async fn if_held(&self, request: Value) -> Result<bool, LockError> {
+        Ok(self.send(RequestKind::Swap, request).await?.body() == Executed::Done.encode())
+    }
+
     async fn send(&self, request_kind: RequestKind, request: Value) -> Result<Answer, LockError> {
         let result = self.route.send(request_kind, request, self.options.timeout).await;
         result.map_err(|error| LockError::of(&error, answer::disposition))

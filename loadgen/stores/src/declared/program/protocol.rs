@@ -23,7 +23,7 @@ pub(super) enum RequestKind {
     Read,
     /// A write or a deletion.
     Change,
-    /// A compare-and-swap, a creation, or the release of a lock.
+    /// A compare-and-swap, a creation, or the renewal or release of a lock.
     Swap,
     Acquire,
     Transaction,

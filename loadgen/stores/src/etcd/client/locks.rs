@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Etcd, RANGE, TARGET_VALUE, TXN, disposition};
-use crate::call::Call;
+use super::{Etcd, KeyValue, RANGE, TARGET_VALUE, TXN, disposition};
+use crate::call::{Call, Reads};
 use crate::outcome::Answer;
 use crate::target::protobuf::{Fields, put_message, put_number, put_number_always, put_text};
 use crate::target::{Acquisition, BoxFuture, LockClient, LockError, LockOptions, NodeConnection, Target};
 use crate::wire::{self, Method};
 
 const LEASE_GRANT: Method = Method::new("/etcdserverpb.Lease/LeaseGrant");
+/// A stream, which gets one request here.
+const LEASE_KEEP_ALIVE: Method = Method::new("/etcdserverpb.Lease/LeaseKeepAlive");
 
 pub(super) struct Leases {
     connection: NodeConnection,
@@ -22,9 +24,8 @@ impl LockClient for Leases {
     fn acquire<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<Acquisition, LockError>> {
         Box::pin(async move {
             // Otherwise each attempt on a held lock would leave a lease behind.
-            let holder = self.holder(name).await.map_err(LockError::without_effect)?;
-            if holder.is_some() {
-                return Ok(Acquisition::Refused { holder });
+            if let Some((holder, _)) = self.holder(name, Reads::Linearizable).await? {
+                return Ok(Acquisition::Refused { holder: Some(holder) });
             }
             let (lease, ttl) = self.grant().await.map_err(LockError::without_effect)?;
             let mut body = Vec::new();
@@ -50,6 +51,22 @@ impl LockClient for Leases {
                 Answer::Mismatch { current, .. } => Acquisition::Refused { holder: current },
                 other => unreachable!("a transaction succeeds or not: {other:?}"),
             })
+        })
+    }
+
+    fn renew<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
+        Box::pin(async move {
+            // An application remembers its lease. A linearizable read of it would keep a deposed leader from being asked.
+            for reads in [Reads::Serializable, Reads::Linearizable] {
+                let holder = self.holder(name, reads).await?;
+                if let Some((_, lease)) = holder.filter(|(holder, _)| holder == owner) {
+                    let mut body = Vec::new();
+                    put_number(1, lease, &mut body);
+                    let (_, seconds) = self.lease(LEASE_KEEP_ALIVE, &body).await?;
+                    return Ok(seconds > 0);
+                }
+            }
+            Ok(false)
         })
     }
 
@@ -82,21 +99,35 @@ impl Leases {
         }
     }
 
-    async fn holder(&self, name: &str) -> Result<Option<String>, LockError> {
+    /// The owner of a lock, and the ID of its lease.
+    async fn holder(&self, name: &str, reads: Reads) -> Result<Option<(String, u64)>, LockError> {
         let (get, mut body) = (Call::Get { key: name.into() }, Vec::new());
         Etcd.encode(&get, &mut body);
-        let response = self.rpc(RANGE, &body).await?;
-        Ok(match Etcd.answer(&get, response.body())?.answer {
-            Answer::Read { value, .. } => value,
-            _ => None,
-        })
+        if reads == Reads::Serializable {
+            Etcd.encode_serializable(&get, &mut body);
+        }
+        let response = self.rpc(RANGE, &body).await.map_err(LockError::without_effect)?;
+        let mut fields = Fields::of(response.body());
+        while let Some((field, value)) = fields.next()? {
+            if field == 2 {
+                let pair = KeyValue::read(value.bytes())?;
+                return Ok(Some((pair.value.to_owned(), pair.lease)));
+            }
+        }
+        Ok(None)
     }
 
     /// The ID and the TTL of a new lease. etcd takes whole seconds, and grants at least one and a half election timeouts.
     async fn grant(&self) -> Result<(u64, Duration), LockError> {
         let mut body = Vec::new();
         put_number(1, self.ttl.as_secs_f64().ceil() as u64, &mut body);
-        let response = self.rpc(LEASE_GRANT, &body).await?;
+        let (lease, seconds) = self.lease(LEASE_GRANT, &body).await?;
+        Ok((lease, Duration::from_secs(seconds)))
+    }
+
+    /// Grants or renews a lease. Returns its ID, and its TTL in seconds, which is 0 if it has expired.
+    async fn lease(&self, method: Method, body: &[u8]) -> Result<(u64, u64), LockError> {
+        let response = self.rpc(method, body).await?;
         let (mut fields, mut lease, mut seconds) = (Fields::of(response.body()), 0, 0);
         while let Some((field, value)) = fields.next()? {
             match field {
@@ -106,9 +137,9 @@ impl Leases {
             }
         }
         if lease == 0 {
-            return Err(LockError::Failed("the response has no lease".to_owned()));
+            return Err(LockError::Unknown("the response has no lease".to_owned()));
         }
-        Ok((lease, Duration::from_secs(seconds)))
+        Ok((lease, seconds))
     }
 
     /// Sends a transaction, whose response has the form of that of a compare-and-swap.

@@ -286,6 +286,7 @@ impl Header {
 struct KeyValue<'a> {
     mod_revision: u64,
     value: &'a str,
+    lease: u64,
 }
 
 impl<'a> KeyValue<'a> {
@@ -296,6 +297,7 @@ impl<'a> KeyValue<'a> {
             match field {
                 3 => pair.mod_revision = value.number(),
                 5 => pair.value = value.text()?,
+                6 => pair.lease = value.number(),
                 _ => {}
             }
         }

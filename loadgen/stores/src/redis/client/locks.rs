@@ -1,4 +1,4 @@
-//! A lock in Redis is a key that `SET NX PX` creates, and that only its owner deletes. It has no fencing token.
+//! A lock in Redis is a key that `SET NX PX` creates, and that only its owner renews and deletes. It has no fencing token.
 
 use super::Redis;
 use super::resp::{Resp, command};
@@ -15,6 +15,9 @@ const ACQUIRE: &str = "if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2
 const RELEASE: &str = "local v = redis.call('GETEX', KEYS[1]) \
      if v == ARGV[1] then return redis.call('DEL', KEYS[1]) end \
      return {v}";
+const RENEW: &str = "local v = redis.call('GETEX', KEYS[1]) \
+     if v == ARGV[1] then return redis.call('PEXPIRE', KEYS[1], ARGV[2]) end \
+     return {v}";
 
 pub(super) struct Locks(Connection);
 
@@ -28,6 +31,15 @@ impl LockClient for Locks {
                     ttl: None,
                 },
             })
+        })
+    }
+
+    fn renew<'a>(&'a self, name: &'a str, owner: &'a str) -> BoxFuture<'a, Result<bool, LockError>> {
+        Box::pin(async move {
+            Ok(matches!(
+                self.swap(name, Some(owner), owner).await?,
+                Answer::Swapped { .. }
+            ))
         })
     }
 
@@ -71,7 +83,7 @@ impl Locks {
     }
 }
 
-/// Swaps the holder of a lock: an acquire expects none, and a release expects its owner.
+/// Swaps the holder of a lock: an acquire expects none, a renewal keeps its owner, and a release removes it.
 #[derive(Debug)]
 struct LockCodec {
     resp: Resp,
@@ -93,6 +105,7 @@ impl Codec for LockCodec {
         };
         match expected {
             None => command(&["EVAL", ACQUIRE, "1", key, value, &self.ttl_ms], out),
+            Some(owner) if owner == value => command(&["EVAL", RENEW, "1", key, owner, &self.ttl_ms], out),
             Some(owner) => command(&["EVAL", RELEASE, "1", key, owner], out),
         }
         self.resp.expect_write(number, out);

@@ -2,9 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use record::effects::Closes;
 use record::format::count;
-use record::{EventKind, FaultWindow, Function, MISMATCH, NO_LENGTH, Nanos};
+use record::{EventKind, Function, MISMATCH, NO_LENGTH};
 use stores::declared::Adapter;
 use stores::declared::answer::Claim;
 
@@ -12,7 +11,7 @@ use super::super::operation::Operation;
 use super::super::origin::looks_like_another_run;
 use super::unexplained::claim_of;
 use crate::analysis::seconds;
-use crate::analysis::timeline::Events;
+use crate::analysis::timeline::Timeline;
 
 /// With fewer writes at a node that was down, it may be chance that nobody has read one.
 const WRITES_WHILE_DOWN_MIN: usize = 10;
@@ -160,11 +159,11 @@ pub(super) fn foreign_values(recorded: &[Operation], adapter: &Adapter) -> Optio
 }
 
 /// Answers from a body without a length, while a fault may have closed their connection. An intact value proves that it is complete.
-pub(super) fn truncated(recorded: &[Operation], events: Events<'_>) -> Option<Doubt> {
+pub(super) fn truncated(recorded: &[Operation], timeline: &Timeline<'_>) -> Option<Doubt> {
     let has_no_length = |one: &Operation| one.error() == Some(NO_LENGTH);
     recorded.iter().find(|one| has_no_length(one))?;
     let names: HashSet<&str> = recorded.iter().filter_map(Operation::attempted).collect();
-    let cause = |one: &Operation| closing_fault(events, one);
+    let cause = |one: &Operation| timeline.closed_by(one.node(), one.period());
     let answers = those(recorded, |one| {
         // The history records a missing length only for successes. Assume that the same server's failures lack one too.
         (has_no_length(one) || one.missed().is_some() || refusal(one).is_some())
@@ -173,20 +172,20 @@ pub(super) fn truncated(recorded: &[Operation], events: Events<'_>) -> Option<Do
     });
     Doubt::of(&answers, EventKind::Info, |first| {
         format!(
-            "a fault may have cut {} short: the first at {}, by `{}`. The store sends neither Content-Length nor chunks, so that cannot be \
+            "a fault may have cut {} short: the first at {}, by {}. The store sends neither Content-Length nor chunks, so that cannot be \
              told from a wrong answer: make it send one of them",
             count(answers.len(), "response"),
             seconds(first.finish()),
-            cause(first).map_or("", |fault| &fault.label)
+            cause(first).unwrap_or_default()
         )
     })
 }
 
 /// Reads of a damaged value, in a response without a length, whose write lost its connection to a fault. Only a length would prove what is
 /// stored.
-pub(super) fn truncated_writes(recorded: &[Operation], events: Events<'_>) -> Option<Doubt> {
+pub(super) fn truncated_writes(recorded: &[Operation], timeline: &Timeline<'_>) -> Option<Doubt> {
     let cut = those(recorded, |one| {
-        one.outcome() == EventKind::Info && closing_fault(events, one).is_some()
+        one.outcome() == EventKind::Info && timeline.closed_by(one.node(), one.period()).is_some()
     });
     let cut: HashSet<_> = cut
         .iter()
@@ -204,30 +203,6 @@ pub(super) fn truncated_writes(recorded: &[Operation], events: Events<'_>) -> Op
             seconds(first.finish())
         )
     })
-}
-
-/// A fault that may have closed the connection of an operation.
-fn closing_fault<'a>(events: Events<'a>, operation: &Operation) -> Option<&'a FaultWindow> {
-    let mut faults = events.faults.iter().zip(events.effects);
-    faults.find_map(|(fault, effect)| may_have_closed(fault, effect.closes, operation).then_some(fault))
-}
-
-fn may_have_closed(fault: &FaultWindow, closes: Closes, operation: &Operation) -> bool {
-    let overlaps = |from, until: Option<Nanos>| {
-        from <= operation.finish() && until.is_none_or(|until| operation.start() <= until)
-    };
-    let is_in_time = match closes {
-        Closes::Never => false,
-        Closes::AnyTime => overlaps(fault.injecting, fault.healed),
-        Closes::AtChanges => {
-            overlaps(fault.injecting, fault.injected)
-                || fault.healing.is_some_and(|from| overlaps(from, fault.healed))
-        }
-    };
-    is_in_time
-        && operation
-            .node()
-            .is_none_or(|node| fault.targets.iter().any(|target| target == node))
 }
 
 /// Reads that found a key absent, if one of them was followed by a read of a value from before it. A lost value does not come back.
@@ -268,22 +243,13 @@ pub(super) fn false_absences(recorded: &[Operation], adapter: &Adapter) -> Optio
 /// that merely asks another node instead is not in doubt.
 pub(super) fn acknowledged_while_down(
     recorded: &[Operation],
-    events: Events<'_>,
+    timeline: &Timeline<'_>,
     adapter: &Adapter,
 ) -> Option<Doubt> {
     let was_down = |write: &Operation| {
-        let mut silencing = events
-            .causes()
-            .filter(|cause| cause.effect.is_outage())
-            .map(|cause| cause.window);
-        silencing.any(|fault| {
-            fault.injected.is_some_and(|at| at < write.start())
-                && fault.healing.is_none_or(|at| write.finish() < at)
-                && fault
-                    .targets
-                    .iter()
-                    .any(|node| Some(node.as_str()) == write.node())
-        })
+        write
+            .node()
+            .is_some_and(|node| timeline.was_down(node, write.period()))
     };
     let seen = observed(recorded);
     let phantoms = those(recorded, |one| one.is_acknowledged_write() && was_down(one));
@@ -322,14 +288,10 @@ pub(super) fn all_swaps(recorded: &[Operation], adapter: &Adapter) -> Option<Dou
 /// those during faults are in doubt too.
 pub(super) fn raced_swaps(
     recorded: &[Operation],
-    faults: &[FaultWindow],
+    timeline: &Timeline<'_>,
     adapter: &Adapter,
 ) -> Option<Doubt> {
-    let is_calm = |one: &Operation| {
-        faults
-            .iter()
-            .all(|fault| one.finish() < fault.injecting || fault.healed.is_some_and(|at| at < one.start()))
-    };
+    let is_calm = |one: &Operation| timeline.last_fault(one.period()).is_none();
     let mut by_key: HashMap<&str, Vec<&Operation>> = HashMap::new();
     for write in those(recorded, |one| one.written().is_some()) {
         by_key.entry(write.key()).or_default().push(write);

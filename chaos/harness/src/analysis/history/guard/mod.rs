@@ -58,8 +58,8 @@ pub(crate) fn judge_guarded(
         doubts::mismatches(&recorded, adapter),
         doubts::foreign_values(&recorded, adapter),
     );
-    let truncated = doubts::truncated(&recorded, context.timeline.events);
-    let truncated_writes = doubts::truncated_writes(&recorded, context.timeline.events);
+    let truncated = doubts::truncated(&recorded, context.timeline);
+    let truncated_writes = doubts::truncated_writes(&recorded, context.timeline);
     let texts = foreign
         .iter()
         .chain(&truncated)
@@ -86,7 +86,7 @@ pub(crate) fn judge_guarded(
             truncated,
             truncated_writes,
             foreign,
-            doubts::acknowledged_while_down(&recorded, context.timeline.events, adapter),
+            doubts::acknowledged_while_down(&recorded, context.timeline, adapter),
         ];
         let doubts: Vec<Doubt> = misread.into_iter().flatten().chain(claims).collect();
         match (!doubts.is_empty()).then(|| without(&Vec::from_iter(&doubts))) {
@@ -105,7 +105,7 @@ pub(crate) fn judge_guarded(
                     !is_violated(&without(&with_swaps))
                 };
                 let all = doubts::all_swaps(&recorded, adapter).filter(clears);
-                let raced = doubts::raced_swaps(&recorded, context.timeline.events.faults, adapter);
+                let raced = doubts::raced_swaps(&recorded, context.timeline, adapter);
                 if let Some(raced) =
                     raced.filter(|swaps| all.is_some() && !adapter.trusts_errors && clears(swaps))
                 {
