@@ -247,27 +247,25 @@ impl Driver<'_> {
         record.stalls = stalls(monitor.as_ref(), testbed).await;
         drop(clients);
         record.client_breaks.extend(self.client_breaks());
-        // Only the samples have shown what the nodes report.
-        record.unsupported_checks = testbed.service().unsupported_checks;
-        let lacks_digests =
-            self.run.is_external() && record.samples.iter().all(|sample| sample.digest.is_none());
-        if lacks_digests
-            && record
-                .unsupported_checks
-                .iter()
-                .all(|(name, _)| *name != record::CheckName::SameState)
-        {
-            let reason = "with its settings, this cluster reports no digests of its data";
-            record
-                .unsupported_checks
-                .push((record::CheckName::SameState.to_string(), reason.to_owned()));
-        }
+        self.note_unsupported_checks(testbed, &mut record);
         record.answers = self.recorder.take_answers();
         record
             .answers
             .extend(self.monitor.log().requests().calls().answers());
         (record.events, record.observations) = self.recorder.finish()?;
         Ok(record)
+    }
+
+    /// Only the samples have shown what the nodes report.
+    fn note_unsupported_checks(&self, testbed: &Processes, record: &mut RunRecord) {
+        let (name, checks) = (record::CheckName::SameState, &mut record.unsupported_checks);
+        *checks = testbed.service().unsupported_checks;
+        let lacks_digests =
+            self.run.is_external() && record.samples.iter().all(|sample| sample.digest.is_none());
+        if lacks_digests && checks.iter().all(|(known, _)| *known != name) {
+            let reason = "with its settings, this cluster reports no digests of its data";
+            checks.push((name.to_string(), reason.to_owned()));
+        }
     }
 
     fn range_options(&self) -> RangeOptions {
