@@ -50,6 +50,7 @@ fn every_command_and_flag_copes() {
         ],
         slow_examples: &[
             "hunt --engine sim",
+            "bench",
             "shrink ../stale",
             "up",
             "doctor ../store.yaml",

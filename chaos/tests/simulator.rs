@@ -93,7 +93,7 @@ fn a_simulated_run_is_recorded_and_can_be_replayed() {
         "PASS  none of ",
         "  all ",
         "  load:   ",
-        "  faults: 1 of 1 took effect; slowest recovery: ",
+        "  faults: 1 of 1 took effect; highest cost: ",
         "  rerun:  ",
         "  page:   run/report.html",
     ];
@@ -120,7 +120,7 @@ fn a_simulated_run_is_recorded_and_can_be_replayed() {
 fn a_full_summary_on_github_stays_as_it_is() {
     let folder = folder();
     let summary = folder.path().join("summary.md");
-    let full = "x".repeat((1 << 20) - 100);
+    let full = "x".repeat((1 << 20) - 20);
     fs::write(&summary, &full).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
     let arguments = "run --engine sim short.yaml --seed 7 --out run";

@@ -161,6 +161,17 @@ impl Session {
         }
     }
 
+    /// What the label of a run is made from. `arguments` are those that the user has added for each node.
+    pub(crate) fn label(&self, arguments: &[String]) -> serde_json::Value {
+        let Some(cluster) = &self.cluster else {
+            // The URL has the settings.
+            return serde_json::json!({ "name": self.endpoints.to_string(), "settings": [] });
+        };
+        let mut settings = self.endpoints.non_default_settings();
+        settings.extend((!arguments.is_empty()).then(|| edges::secrets::mask_options(arguments).join(" ")));
+        serde_json::json!({ "name": cluster.description().software, "settings": settings })
+    }
+
     /// The processes to sample: the generator and every server. The function that finds them resolves host names, which may
     /// block.
     pub(crate) fn sampled_processes(&self) -> impl FnOnce() -> Vec<Watched> + Send + use<> {

@@ -29,6 +29,7 @@ mod lanes;
 mod manual;
 mod periods;
 pub mod record;
+mod side_by_side;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -62,6 +63,7 @@ pub mod internal {
     pub use crate::hunt::verdict::judge as judge_hunt;
     pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
     pub use crate::periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
+    pub use crate::side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
     pub use crate::view::logs::write_timed_logs;
     pub use crate::view::transactions::proof_lines;
     pub use crate::view::{with_evidence, with_periods};

@@ -159,3 +159,45 @@ fn the_same_run_cannot_be_given_twice() {
             .contains("each run may count once")
     );
 }
+
+#[test]
+fn an_allowed_anomaly_is_a_regression_only_if_the_base_lacks_it() {
+    let folder = two_sides(false);
+    for run in ["a1", "a2"] {
+        changed(&folder.path().join(run), "verdict.json", |verdict| {
+            verdict["checks"][0]["status"] = "not-promised".into();
+        });
+    }
+    assert!(headline(folder.path(), "a3", "a2").starts_with("Broken: "));
+    let shared = headline(folder.path(), "a1", "a2");
+    assert!(shared.starts_with("Undecided: "), "{shared}");
+}
+
+#[test]
+fn runs_of_chaos_that_the_generator_has_limited_show_no_regression() {
+    let folder = two_sides(false);
+    changed(&folder.path().join("b3"), "load.json", |load| {
+        load["verdict"] = serde_json::json!({ "is": "generator-bound", "because": "it fell behind" });
+    });
+    let said = headline(folder.path(), "a1,a2,a3,a4,a5,a6", "b1,b2,b3,b4,b5,b6");
+    assert!(!said.starts_with("Regressed"), "{said}");
+}
+
+#[test]
+fn three_runs_stand_side_by_side_unless_their_machines_differ() {
+    let folder = two_sides(false);
+    let compare = || reports_in(folder.path(), &["compare", "a1", "a2", "b1"]);
+    assert!(compare().status.success());
+    let page = fs::read_to_string(folder.path().join("comparison.html")).unwrap();
+    assert_eq!(
+        page.matches(" vs. ").count(),
+        4,
+        "twice in the title, and twice in the heading"
+    );
+    changed(&folder.path().join("b1"), "manifest.json", |manifest| {
+        manifest["machine"]["cores"] = 64.into()
+    });
+    let refused = compare();
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(String::from_utf8(refused.stderr).unwrap().contains("cores"));
+}

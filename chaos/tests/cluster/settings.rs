@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use reports::record::RunFolder;
+use reports::record::{Event, EventKind, RunFolder};
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
@@ -135,4 +135,32 @@ fn postgres_tells_its_settings() {
     );
     let (out, _) = run(&scratch, cluster, "", &[], 0);
     assert_eq!(in_force(&out, "postgresql.fsync"), "off");
+}
+
+#[test]
+#[ignore = "needs Redis (Debian: redis-server)"]
+fn redis_clients_that_ask_the_sentinels_leave_a_deposed_primary() {
+    let scratch = Scratch::new();
+    let scenario = scratch.write(&without_deadlines(
+        "name: a\ncluster: { target: redis, with: { ask-sentinels: yes, down-after-milliseconds: 1000 } }\nduration: 17s\n\
+         workload: { rate: 50/s, mix: { put: 1 }, fresh_keys: 100% }\n\
+         faults: [partition: { shape: isolate, mode: drop, target: n1, at: 1s, for: 15s }]\n",
+    ));
+    let out = scratch.out().display().to_string();
+    printed(&chaos(&["run", &scenario, "--out", &out]).output().unwrap(), 0);
+    scratch.wait_until_gone();
+    let folder = RunFolder::open(&out).unwrap();
+    let healing = folder.read_timeline().unwrap().unwrap().faults[0]
+        .healing
+        .unwrap();
+    // The first node goes on acknowledging writes, so only a Sentinel can lead a client away from it.
+    let history = fs::read_to_string(format!("{out}/history.jsonl")).unwrap();
+    let mut events = history
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Event>(line).ok());
+    assert!(events.any(|event| {
+        event.kind == EventKind::Ok
+            && event.time < healing
+            && event.node.as_deref().is_some_and(|node| node != "n1")
+    }));
 }

@@ -11,7 +11,8 @@ use reports::compare::{
     Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal, text,
 };
 use reports::internal::{
-    Finding, append_markdown, comparison_markdown, findings_between, open_output, page_of_comparison,
+    Finding, SideBySide, append_markdown, comparison_markdown, findings_between, open_output,
+    page_of_comparison,
 };
 use serde_json::json;
 
@@ -81,7 +82,7 @@ Exit codes:
 pub(super) struct CompareArgs {
     #[command(flatten)]
     sides: ComparisonArgs,
-    /// Target to measure; pass it twice, for the base and the new side. Without nodes, as in `raft` or `etcd`, each
+    /// Target to measure; pass it twice, for the base and the new side, or more often for columns side by side. Without nodes, as in `raft` or `etcd`, each
     /// trial starts a fresh local cluster. Options of `loadgen run` follow after `--`. Unless they choose a loop,
     /// 256 closed-loop clients write 256-byte values for ten seconds per trial.
     #[arg(long, value_name = "URL", conflicts_with_all = ["base_run", "base"])]
@@ -169,6 +170,9 @@ fn trial_count(text: &str) -> Result<usize, String> {
 pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     let task = args.ratios.task()?;
     let (summary, page) = (output(args.summary.as_deref())?, output(args.page.as_deref())?);
+    if let Some(columns) = columns(args, task.is_some())? {
+        return show_columns(args, &columns, summary.as_ref(), page);
+    }
     let (sides, gates) = sides(args, task.as_ref())?;
     let differences = differences(args, task.as_ref(), &sides);
     // Two live targets are meant to differ; the result still lists the differences.
@@ -216,7 +220,10 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     let mut findings = Vec::from_iter(checked.sentence());
     findings.extend(failures.iter().map(Finding::to_string));
     if task.is_none() {
-        let markdown = |_| comparison_markdown(&comparison, &findings, &differences);
+        let markdown = |_| {
+            let costs = (!blocked).then(|| sides.columns().costs_markdown());
+            comparison_markdown(&comparison, &findings, &differences) + &costs.unwrap_or_default()
+        };
         written(
             append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown),
             code,
@@ -256,14 +263,64 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         return Ok(code);
     }
     if blocked {
-        return Err(CommandError::usage(refusal(&differences)));
+        let hint = "\nto see two stores, versions or settings next to each other, pass --side-by-side";
+        return Err(CommandError::usage(refusal(&differences) + hint));
     }
     let result = match ratios {
         Some(ratios) => ratios.text + &format_differences(&differences, args.force),
-        None => text(&comparison, &differences, args.force),
+        None => text(&comparison, &differences, args.force) + &sides.columns().costs_text(),
     };
     findings.push(result);
     edges::streams::print_wrapped(findings.join("\n"));
+    Ok(code)
+}
+
+/// The columns, if there are more than two or they are asked for.
+fn columns(args: &CompareArgs, has_ratios: bool) -> Result<Option<SideBySide>, CommandError> {
+    let refusal = || {
+        CommandError::usage(
+            "--record, --recorded, --fail-on and --new-node-arg are about a base and a new side; leave them out",
+        )
+    };
+    let needs_sides = has_ratios || args.fail_on.is_some() || !args.new_node_arguments.is_empty();
+    if args.is_live() && (args.target.len() > 2 || args.sides.wants_columns()) {
+        if needs_sides {
+            return Err(refusal());
+        }
+        return live_compare::columns(&args.target, &args.options, args.trials).map(Some);
+    }
+    match args.sides.columns(args.force)? {
+        Some(_) if needs_sides => Err(refusal()),
+        columns => Ok(columns),
+    }
+}
+
+fn show_columns(
+    args: &CompareArgs,
+    columns: &SideBySide,
+    summary: Option<&Destination>,
+    page: Option<Destination>,
+) -> Result<u8, CommandError> {
+    let code = if columns.has_violation() { REGRESSION } else { 0 };
+    written(
+        append_markdown(args.summary.as_deref().zip(summary), |_| columns.markdown()),
+        code,
+    )?;
+    if let Some((path, page)) = args.page.as_deref().zip(page) {
+        if args.is_live() {
+            columns.render_runs()?;
+        }
+        let result = page.write(columns.page(page.is_file().then_some(path)).as_bytes());
+        written(
+            result.map_err(|error| format!("cannot write {}: {error}", path.display())),
+            code,
+        )?;
+    }
+    if args.json {
+        edges::streams::print(format!("{:#}\n", columns.json()));
+    } else {
+        edges::streams::print_wrapped(columns.text());
+    }
     Ok(code)
 }
 

@@ -23,6 +23,7 @@ use super::tally::Tally;
 use crate::compare::{Side, SideName, interleave};
 use crate::screen::{ColorMode, ScreenMode};
 use reports::compare::Trial;
+use reports::internal::SideBySide;
 
 /// The recorded runs of both sides.
 pub(super) type Folders = (Vec<PathBuf>, Vec<PathBuf>);
@@ -43,7 +44,7 @@ impl Sides {
     ) -> Result<Sides, CommandError> {
         let [base, new] = targets else {
             return Err(CommandError::usage(
-                "name two targets: --target raft:// --target etcd://",
+                "name two targets or more: --target raft:// --target etcd://",
             ));
         };
         let options = &with_default_load(options, &super::compare_command::DEFAULT_TRIAL);
@@ -97,6 +98,45 @@ pub(super) fn trials(sides: Sides, trials: usize) -> Result<Folders, CommandErro
         interleave(&mut base, &mut new, trials, watch).await
     })?;
     Ok((base.folders, new.folders))
+}
+
+/// Runs `trials` trials of each target. Each round begins with the next target, so that a drift of the machine favours none.
+pub(super) fn columns(
+    targets: &[String],
+    options: &[String],
+    trials: usize,
+) -> Result<SideBySide, CommandError> {
+    let options = with_default_load(options, &super::compare_command::DEFAULT_TRIAL);
+    let seed = drawn_seed();
+    let sides = targets
+        .iter()
+        .map(|target| LiveSide::new("trial", target, &options, seed));
+    let mut sides = sides.collect::<Result<Vec<_>, _>>()?;
+    let gates = &sides[0].args.output;
+    if gates.strict || gates.stream || !gates.fail_on.is_empty() || !gates.threshold.is_empty() {
+        return Err(CommandError::usage(
+            "columns side by side have no gate and no stream: leave out --threshold, --strict, --fail-on and --stream",
+        ));
+    }
+    let root = default_run_path(Path::new(DEFAULT_RUNS_ROOT), "compare", unix_time_ms())?;
+    block_on(async {
+        let interrupts = Rc::new(Interrupts::listen()?);
+        for (number, side) in sides.iter_mut().enumerate() {
+            (side.root, side.interrupts) =
+                (root.join((number + 1).to_string()), Some(Rc::clone(&interrupts)));
+        }
+        for trial in 0..trials {
+            for turn in 0..targets.len() {
+                let number = (trial + turn) % targets.len();
+                edges::say!("trial {} of {trials}, target {}", trial + 1, number + 1);
+                sides[number].trial(trial).await?;
+            }
+        }
+        Ok(())
+    })?;
+    Ok(SideBySide::read(&Vec::from_iter(
+        sides.into_iter().map(|side| side.root),
+    ))?)
 }
 
 /// The settings of one side and the records of its trials.

@@ -56,7 +56,8 @@ impl ProbeRecords {
         session: &Session,
     ) -> ProbeRecords {
         let (target, unreachable) = (session.description(), Some(session.unreachable));
-        let configuration = configuration(args, &target, config, false, unreachable);
+        let mut configuration = configuration(args, &target, config, false, unreachable);
+        configuration["store"] = session.label(&args.node_arguments);
         let disk = session.data_dir().unwrap_or(folder.path());
         let nodes = nodes(&session.client);
         ProbeRecords {

@@ -45,7 +45,7 @@ pub(super) struct ProbeArgs {
     seed: Option<u64>,
     /// Directory for the record, new or empty: the result, and each probe as a run [default: none is kept]
     #[arg(short, long, alias = "output", value_name = "DIR", help_heading = "Output")]
-    out: Option<PathBuf>,
+    pub(super) out: Option<PathBuf>,
     /// Print the result as one JSON document.
     #[arg(long, help_heading = "Output")]
     pub(super) json: bool,

@@ -239,6 +239,7 @@ async fn record(
     let name = &args.output.name;
     let (history, unreachable) = (!args.output.no_history, Some(session.unreachable));
     let mut configuration = configuration(&args.target, &target, &config, history, unreachable);
+    configuration["store"] = session.label(&args.target.node_arguments);
     if let Some(operations) = args.load.operations {
         configuration["operations"] = operations.get().into();
     }

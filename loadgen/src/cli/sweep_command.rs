@@ -1,19 +1,24 @@
 //! `loadgen sweep`: measures latency at several rates.
 
+use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
 use engine::run::stop_signal;
+use reports::OutputFile;
+use reports::internal::{RESULTS_PAGE, SideBySide};
 use reports::statistic::{self, Output};
 use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, format_nanos, objective, verdict_name};
 use super::{CommandError, INTERRUPTED, units};
-use crate::search::{RATES_MAX, Sweep, geometric, order, sweep_until};
+use crate::search::{ProbeVerdict, RATES_MAX, Sweep, geometric, order, sweep_until};
 use crate::threshold::Threshold;
 
 const REPETITIONS_MAX: u64 = 1000;
+/// A knee lies between two other points.
+const KNEE_POINTS_MIN: usize = 3;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -68,13 +73,28 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let document = format!("{document:#}\n");
     let code = if result.interrupted { INTERRUPTED } else { 0 };
     let code = probed.record(&document, code);
+    let page = args.probes.out.as_deref().and_then(write_page);
     let text = if args.probes.json {
         document
     } else {
-        text(result, seed, limits.objectives.is_empty()) + &probed.tally.error_lines()
+        text(result, seed, limits.objectives.is_empty())
+            + &probed.tally.error_lines()
+            + &page.unwrap_or_default()
     };
     edges::streams::print_wrapped(text);
     Ok(code)
+}
+
+/// Writes the page of a recorded sweep, and returns the line that names it. The record stands without the page.
+fn write_page(record: &Path) -> Option<String> {
+    let page = record.join(RESULTS_PAGE);
+    let written = SideBySide::read(&[record.to_owned()]).and_then(|sweep| {
+        sweep.render_runs()?;
+        OutputFile::write(&page, sweep.page(Some(&page)).as_bytes()).map_err(record::io_error("write", &page))
+    });
+    let written = written
+        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", reports::with_causes(error)));
+    written.ok().map(|()| format!("page: {}\n", page.display()))
 }
 
 /// Each point has all percentiles that a summary in JSON has.
@@ -112,9 +132,16 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool) -> String {
             verdict_name(point.verdict, without_objective),
         ));
     }
+    let points = sweep.points.iter();
+    let usable = points
+        .filter(|point| point.p99.is_some() && point.verdict != ProbeVerdict::GeneratorBound)
+        .count();
     match sweep.knee {
         Some(_) => {}
         None if sweep.interrupted => lines.push("no knee found before the interruption".into()),
+        None if usable < KNEE_POINTS_MIN => lines.push(format!(
+            "no knee can be found: that needs {KNEE_POINTS_MIN} rates with a p99 that the generator has not limited, and this sweep has {usable}"
+        )),
         None => lines.push("no knee within these rates".into()),
     }
     let suffix = if sweep.interrupted {

@@ -16,6 +16,8 @@ mod check_name;
 #[cfg(feature = "runs")]
 mod compat;
 #[cfg(feature = "runs")]
+pub mod cost;
+#[cfg(feature = "runs")]
 pub mod detail;
 pub mod effects;
 mod episodes;

@@ -133,10 +133,10 @@ pub struct Recovery {
     pub progress_required: Option<bool>,
     /// Acknowledged operations per second before the fault; absent if there were too few.
     pub throughput_before: Option<u64>,
-    /// Time until 90 % of `throughput_before` was reached again; 0 if it neither fell below at once, nor below 50 % before the
-    /// healing. Absent if the next fault or the end came first.
+    /// Time until 90 % of `throughput_before` was reached after the last drop; 0 if it neither fell below that at once, nor below 50 %
+    /// later. Absent if the next fault or the end came first.
     pub throughput_back: Option<Nanos>,
-    /// The shortfall in operations until then (or until the next fault, or the end), compared with the throughput before.
+    /// The shortfall in operations during all drops (until the next fault, or the end), compared with the throughput before.
     pub lost_operations: Option<u64>,
 }
 

@@ -7,10 +7,11 @@ use serde_json::json;
 
 use super::findings::{Finding, FindingKind, findings_between, findings_in};
 use super::sides::{ComparisonArgs, RecordedRun, Sides};
-use super::{CommandError, print, print_path, write_page};
+use super::{CommandError, print, print_path, write_columns, write_page};
 use crate::compare::{Comparison, Difference, NOISE, Trial, checks, compare};
 use crate::detail::Detail;
 use crate::html::{ComparedRuns, ComparisonHeadline, Note, comparison_page};
+use crate::side_by_side::SideBySide;
 
 /// Schema version of `compare --json`.
 const COMPARISON_VERSION: u32 = 1;
@@ -20,7 +21,7 @@ const COMPARISON_VERSION: u32 = 1;
 pub(super) struct CompareArgs {
     #[command(flatten)]
     sides: ComparisonArgs,
-    /// Output file; `-` is standard output [default: comparison.html in the folder of the first new run]
+    /// Output file; `-` is standard output [default: comparison.html in the folder of the first new run, or here for columns]
     #[arg(short, long, alias = "output", value_name = "FILE")]
     out: Option<PathBuf>,
     /// Print the result as JSON.
@@ -30,6 +31,9 @@ pub(super) struct CompareArgs {
 
 impl CompareArgs {
     pub(super) fn run(self) -> Result<(), CommandError> {
+        if let Some(columns) = self.sides.columns(false)? {
+            return self.show(&columns);
+        }
         let sides = self.sides.read()?;
         let out = self
             .out
@@ -54,7 +58,7 @@ impl CompareArgs {
                 "comparison": compared.comparison,
                 "findings": Vec::from_iter(findings.iter().map(Finding::to_string)),
                 "doubts": compared.doubts,
-                "checks": compared.checks,
+                "checks": checks(sides.base.iter().map(|run| &run.run), sides.new.iter().map(|run| &run.run)),
                 "differences": compared.differences.iter().map(|(run, difference)| json!({
                     "run": run, "what": difference.what, "base": difference.base, "new": difference.new,
                     "forbids": difference.blocks,
@@ -65,6 +69,16 @@ impl CompareArgs {
             return Ok(print(format!("{result:#}\n"))?);
         }
         edges::say!("{}: {}", headline.word, headline.reason);
+        print_path(&out)
+    }
+
+    fn show(self, columns: &SideBySide) -> Result<(), CommandError> {
+        let out = self.out.unwrap_or_else(|| "comparison.html".into());
+        write_columns(columns, &out)?;
+        if self.json {
+            return Ok(print(format!("{:#}\n", columns.json()))?);
+        }
+        edges::streams::say_whole(columns.text().trim_end());
         print_path(&out)
     }
 }
@@ -100,10 +114,7 @@ fn compared_runs<'a>(
         base: latencies(base),
         new: latencies(new),
         differences,
-        checks: checks(
-            sides.base.iter().map(|run| &run.run),
-            sides.new.iter().map(|run| &run.run),
-        ),
+        checks: sides.deciding_checks(),
         doubts: doubts.map(|doubt| doubt.to_string()).collect(),
         comparison,
         noise,
@@ -149,7 +160,7 @@ fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> Str
         .flat_map(|comparison| &comparison.notes)
         .skip(notes.len() - further.len());
     notes.extend(others.map(|note| (None, note.as_str())));
-    comparison_page(compared, &headline, &notes)
+    comparison_page(compared, &headline, &notes, Some(&sides.columns()))
 }
 
 fn details(runs: &[RecordedRun]) -> Vec<(String, Detail)> {

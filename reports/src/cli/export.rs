@@ -4,19 +4,20 @@
 //! lists the existing ones. The run is never changed.
 
 use std::io::{self, BufWriter, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use record::{Hunt, OutputFile, Suite};
 
 use super::{CommandError, note, recorded};
 use crate::formats::{FinishedRun, Format, FormatError, Selection, hunt, with_histograms};
+use crate::side_by_side::SideBySide;
 use crate::view;
 
 /// Arguments of `export`.
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Folder of a run, suite or hunt, its name in target/runs, or `latest`.
+    /// Folder of a run, hunt, suite, sweep or benchmark, its name in target/runs, or `latest`.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Output format.
@@ -53,10 +54,8 @@ impl ExportArgs {
             }
             return self.write(|out| hunt::write(self.format, &hunt, &folder, out));
         }
-        if !crate::archive::is_archive(&folder)
-            && let Some(suite) = Suite::read(&folder)?
-        {
-            return self.write(|out| self.format.write_suite(&suite, out));
+        if let Some(text) = of_directory(&folder, self.format)? {
+            return self.write(|out| Ok(out.write_all(&text)?));
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, self.format, &self.selection)?;
         if let Some(line) = run.histograms.as_ref().and_then(|log| log.torn) {
@@ -104,4 +103,46 @@ fn no_histograms() -> String {
         "--tag, --from and --to select histograms, which this format does not contain; use {} or {last}",
         others.join(", ")
     )
+}
+
+/// A suite, sweep or benchmark in a format; `None` for any other directory.
+pub(super) fn of_directory(directory: &Path, format: &dyn Format) -> Result<Option<Vec<u8>>, CommandError> {
+    let suite = if directory.is_dir() {
+        Suite::read(directory)?
+    } else {
+        None
+    };
+    let mut text = Vec::new();
+    if let Some(suite) = suite
+        .as_ref()
+        .filter(|_| !["csv", "html"].contains(&format.name()))
+    {
+        format.write_suite(suite, &mut text)?;
+    }
+    // The index of a suite may have been copied without its runs.
+    let columns = match SideBySide::of_directory(directory) {
+        Ok(Some(columns)) => columns,
+        Err(error) if text.is_empty() => return Err(error.into()),
+        _ => return Ok(suite.map(|_| text)),
+    };
+    let figures = match (format.name(), suite.is_some()) {
+        ("csv", _) => columns.csv(),
+        ("html", _) => columns.page(None),
+        ("text", true) => format!("\n{}", columns.costs_text()),
+        ("markdown", true) => format!("\n{}", columns.costs_markdown()),
+        (_, true) => String::new(),
+        ("text", false) => columns.text(),
+        ("markdown", false) => columns.markdown(),
+        ("summary" | "json", false) => format!("{:#}\n", columns.json()),
+        (name, false) => {
+            return Err(CommandError::usage(format!(
+                "`{name}` is a format of single runs; choose one in {}, or one of these formats: csv, html, json, markdown, text",
+                directory.display()
+            )));
+        }
+    };
+    if !figures.trim().is_empty() {
+        text.extend(format!("{}\n", figures.trim_end()).bytes());
+    }
+    Ok(Some(text))
 }

@@ -212,11 +212,11 @@ fn target(manifest: &Manifest) -> Option<String> {
     {
         return Some(target.to_owned());
     }
-    if let Some(store) = manifest
-        .store()
-        .filter(|_| crate::view::has_store_file(&manifest.configuration))
-    {
-        return Some(store);
+    let is_named = |label: &record::Label| {
+        crate::view::has_store_file(&manifest.configuration) || !label.settings.is_empty()
+    };
+    if let Some(label) = record::Label::of(manifest).filter(is_named) {
+        return Some(label.to_string());
     }
     match manifest.nodes.as_slice() {
         [] => None,

@@ -28,6 +28,7 @@ use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
 use crate::html::{Links, hunt_page, index_page};
 use crate::index::{Index, benchmarks};
+use crate::side_by_side::{RESULTS_PAGE, SideBySide};
 use crate::view::logs::way_from;
 use crate::{JudgedRun, Manual, OutputFile, printable, with_causes, write_report};
 
@@ -61,19 +62,19 @@ use `chaos` and `loadgen`.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Write the HTML report of a run or hunt: one file that works offline.
+    /// Write the HTML report of a run, hunt, suite, sweep or benchmark: one file that works offline.
     Render {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
-        /// Output file; `-` is standard output [default: report.html or hunt.html in its folder]
+        /// Output file; `-` is standard output [default: report.html, hunt.html or results.html in its folder]
         #[arg(short, long, alias = "output", value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Print a summary of a run, suite or hunt.
+    /// Print a summary of a run, hunt, suite, sweep or benchmark.
     Show(ShowArgs),
     /// List recorded runs and hunts, newest first.
     List(ListArgs),
-    /// Export a run or hunt in the format of another tool.
+    /// Export a run, hunt, suite, sweep or benchmark in the format of another tool.
     Export(ExportArgs),
     /// Compare runs on an HTML page: verdicts, confidence intervals and latency distributions. The exit code says whether the page was
     /// written; for a gate, use `loadgen compare`.
@@ -150,6 +151,12 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     if let Some(hunt) = Hunt::read(&path)? {
         return render_hunt(&hunt, &path, &out.unwrap_or_else(|| path.join(HUNT_PAGE)));
     }
+    if let Some(columns) = SideBySide::of_directory(&path)? {
+        let out = out.unwrap_or_else(|| path.join(RESULTS_PAGE));
+        columns.render_runs()?;
+        write_columns(&columns, &out)?;
+        return print_path(&out);
+    }
     let folder = recorded::open(run)?;
     let run = Run::read(&folder)?;
     let out = out.or_else(|| folder.is_temporary().then(|| folder.output(REPORT_FILE)));
@@ -163,6 +170,11 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
         }
     };
     print_path(&path)
+}
+
+fn write_columns(columns: &SideBySide, page: &Path) -> Result<(), CommandError> {
+    let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
+    write_page(page, &columns.page((!is_stream).then_some(page)))
 }
 
 fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {

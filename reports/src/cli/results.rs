@@ -10,6 +10,7 @@ use edges::say;
 use record::{Hunt, Suite};
 
 use crate::formats::hunt;
+use crate::side_by_side::SideBySide;
 use crate::suite::{self, NotWritten, SUMMARY_BYTES_MAX};
 
 /// GitHub shows the contents of the file in this variable on the page of the job.
@@ -70,6 +71,11 @@ impl ResultArgs {
         self.junit.is_some() || self.summary.is_some()
     }
 
+    /// Whether there is a place for Markdown.
+    pub fn has_summary(&self) -> bool {
+        self.summary.is_some() || std::env::var_os(STEP_SUMMARY).is_some_and(|path| !path.is_empty())
+    }
+
     /// Checks before the first run that the files are writable. Returns an error message.
     pub fn open(&mut self) -> Result<(), String> {
         self.opened_junit = self.junit.as_deref().map(open_output).transpose()?;
@@ -99,6 +105,16 @@ impl ResultArgs {
             written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
         Ok(())
+    }
+
+    /// Appends the cost of each fault, after the summary of a suite.
+    pub fn append_costs(&self, runs: &SideBySide) -> Result<(), String> {
+        let opened = self.summary.as_deref().zip(self.opened_summary.as_ref());
+        append_markdown(opened, |room| {
+            Some(runs.costs_markdown())
+                .filter(|text| text.len() <= room)
+                .unwrap_or_default()
+        })
     }
 
     /// Appends the summary, after the last run.

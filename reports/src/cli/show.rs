@@ -4,16 +4,16 @@ use std::path::PathBuf;
 
 use clap::Args;
 use edges::streams::coloured;
-use record::{Hunt, Suite};
+use record::Hunt;
 
-use super::{CommandError, print, recorded};
+use super::{CommandError, export, print, recorded};
 use crate::ColorMode;
 use crate::formats::{FinishedRun, Selection, hunt, hunt_summary, named};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
-    /// Folder of a run, suite or hunt, its name in target/runs, or `latest`.
+    /// Folder of a run, hunt, suite, sweep or benchmark, its name in target/runs, or `latest`.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Print JSON.
@@ -53,10 +53,7 @@ impl ShowArgs {
             hunt::write(format, &hunt, &folder, &mut text)?;
             return Ok(print(&text)?);
         }
-        if !crate::archive::is_archive(&folder)
-            && let Some(suite) = Suite::read(&folder)?
-        {
-            format.write_suite(&suite, &mut text)?;
+        if let Some(text) = export::of_directory(&folder, format)? {
             return Ok(print(&text)?);
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, format, &Selection::default())?;

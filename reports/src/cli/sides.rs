@@ -10,8 +10,9 @@ use record::latest::LATEST;
 use record::{RecordError, Run, RunFolder};
 
 use super::{CommandError, recorded};
-use crate::compare::{Difference, Trial, all_differences};
+use crate::compare::{CheckComparison, Difference, Trial, all_differences, deciding_checks};
 use crate::printable;
+use crate::side_by_side::SideBySide;
 
 /// Maximum number of runs per side, because a comparison keeps all pairs in memory.
 pub const RUNS_MAX: usize = 1000;
@@ -25,6 +26,12 @@ pub struct ComparisonArgs {
     /// The run or directory of runs to compare with the baseline.
     #[arg(value_name = "NEW")]
     new_run: Option<PathBuf>,
+    /// Further runs or directories. Three or more are shown side by side: their stores may differ, but not their load or machine.
+    #[arg(value_name = "MORE")]
+    more: Vec<PathBuf>,
+    /// Show two side by side as well, instead of testing the second for a regression.
+    #[arg(long, conflicts_with_all = ["base", "new"])]
+    side_by_side: bool,
     /// Baseline runs or directories of them, separated by commas or blanks. Use at least six runs per side.
     #[arg(long, value_delimiter = ',', num_args = 1.., value_name = "RUN,…", requires = "new")]
     base: Vec<PathBuf>,
@@ -54,6 +61,35 @@ pub struct Sides {
 }
 
 impl ComparisonArgs {
+    /// Whether `--side-by-side` is given.
+    #[doc(hidden)]
+    pub fn wants_columns(&self) -> bool {
+        self.side_by_side
+    }
+
+    /// Reads the given runs as columns, if they are to be shown side by side. Unless it is forced, their conditions have to be equal.
+    #[doc(hidden)]
+    pub fn columns(&self, is_forced: bool) -> Result<Option<SideBySide>, CommandError> {
+        let given = self.base_run.iter().chain(&self.new_run).chain(&self.more);
+        let given = Vec::from_iter(given.map(|name| recorded::run_path(name)));
+        if given.is_empty() || (self.more.is_empty() && !self.side_by_side) {
+            return Ok(None);
+        }
+        let columns = SideBySide::read(&given)?;
+        let unequal = columns.unequal_conditions();
+        if is_forced || unequal.is_empty() {
+            return Ok(Some(columns.noting(&unequal)));
+        }
+        let lines = unequal
+            .iter()
+            .map(|(run, difference)| printable(&format!("  {difference} (in {run})")));
+        Err(CommandError::usage(format!(
+            "the runs differ in their load or machine, so they are not comparable:\n{}\nrepeat them under the same conditions, as \
+             `chaos bench` does",
+            Vec::from_iter(lines).join("\n")
+        )))
+    }
+
     /// Reads the given runs.
     pub fn read(&self) -> Result<Sides, CommandError> {
         match (&self.base_run, &self.new_run) {
@@ -99,6 +135,22 @@ impl Sides {
                 .map_err(|error| CommandError::usage(error.to_string()))
         };
         Ok((trials(&self.base)?, trials(&self.new)?))
+    }
+
+    /// The checks that may fail the comparison: an anomaly that the manual allows is no regression if the base has it too.
+    #[doc(hidden)]
+    pub fn deciding_checks(&self) -> Vec<CheckComparison> {
+        let [base, new] = [&self.base, &self.new].map(|runs| Vec::from_iter(runs.iter().map(|run| &run.run)));
+        deciding_checks(&base, &new)
+    }
+
+    /// Both sides as columns, which have the cost of each fault.
+    #[doc(hidden)]
+    pub fn columns(&self) -> SideBySide {
+        let sides = [("base", &self.base), ("new", &self.new)];
+        SideBySide::of_runs(
+            &sides.map(|(name, runs)| (name, runs.iter().map(|run| (&run.folder, &run.run)).collect())),
+        )
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &RecordedRun> {

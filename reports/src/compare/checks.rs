@@ -68,6 +68,29 @@ pub(crate) fn readable(check: &str) -> String {
     check.replace('_', " ")
 }
 
+/// The [`checks`] without those in which both sides have an anomaly that the manual allows, and the new side has nothing worse.
+pub(crate) fn deciding_checks(base: &[&Run], new: &[&Run]) -> Vec<CheckComparison> {
+    let has = |runs: &[&Run], name: &str, status| {
+        let mut checks = runs
+            .iter()
+            .flat_map(|run| &run.verdict)
+            .flat_map(|verdict| &verdict.checks);
+        checks.any(|check| check.name == name && check.status == status)
+    };
+    let is_shared = |name: &str| {
+        let is_worse = [CheckStatus::Violation, CheckStatus::Liveness]
+            .into_iter()
+            .any(|status| has(new, name, status));
+        [base, new]
+            .iter()
+            .all(|runs| has(runs, name, CheckStatus::NotPromised))
+            && !is_worse
+    };
+    let mut all = checks(base.iter().copied(), new.iter().copied());
+    all.retain(|check| !is_shared(&check.name));
+    all
+}
+
 /// Compares all checks that appear in any run, in order of appearance.
 pub fn checks<'a>(
     base: impl IntoIterator<Item = &'a Run>,

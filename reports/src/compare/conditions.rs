@@ -339,6 +339,9 @@ fn name(path: &str) -> &str {
 fn settings(configuration: &Value) -> BTreeMap<String, &Value> {
     let mut all = BTreeMap::new();
     leaves(configuration, String::new(), &mut all);
+    // The label and the promises of a run follow from its other settings, and older records lack them.
+    let derived = ["store.", "cluster.store.settings", "cluster.store.promises"];
+    all.retain(|path, _| !derived.iter().any(|prefix| path.starts_with(prefix)));
     // `cluster.target` names a built-in store. Its version is no setting, and older records lack it.
     if !has_store_file(configuration) {
         all.retain(|path, _| !path.starts_with("cluster.store."));

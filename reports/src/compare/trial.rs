@@ -6,8 +6,8 @@ use std::fmt;
 use record::format::count;
 use record::statistic::{self, Better, Output, Point, STATISTICS, Source, Statistic};
 use record::{
-    ErrorCounts, FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Percentiles, Resources, Run,
-    ThresholdUnit, Timeline,
+    ErrorCounts, FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Outcome, Percentiles, Resources,
+    Run, ThresholdUnit, Timeline, Verdict,
 };
 use serde::Serialize;
 use thiserror::Error;
@@ -181,10 +181,9 @@ impl Trial {
         let load = run.load.as_ref().ok_or_else(|| TrialError {
             label: label.to_owned(),
         })?;
-        // In a chaos run, failures and waiting are expected.
-        let doubts = match run.verdict {
+        let doubts = match &run.verdict {
             None => doubts(label, load),
-            Some(_) => Vec::new(),
+            Some(verdict) => doubts_under_faults(label, load, verdict),
         };
         let mut trial = Trial {
             label: label.to_owned(),
@@ -275,6 +274,22 @@ fn warnings(label: &str, load: &Load, doubts: &[Doubt]) -> Vec<String> {
         .into_iter()
         .chain(doubts.iter().map(Doubt::to_string))
         .collect()
+}
+
+/// In a run of `chaos`, failures and waiting are expected.
+fn doubts_under_faults(label: &str, load: &Load, verdict: &Verdict) -> Vec<Doubt> {
+    let mut doubts = doubts(label, load);
+    doubts.retain(|doubt| matches!(doubt, Doubt::GeneratorBound(_)));
+    if matches!(verdict.outcome, Outcome::Inconclusive | Outcome::Error) {
+        let (outcome, reason) = (
+            verdict.outcome.name(),
+            verdict.reason.lines().next().unwrap_or_default(),
+        );
+        doubts.push(Doubt::Invalid(format!(
+            "{label} has the verdict {outcome}: {reason}"
+        )));
+    }
+    doubts
 }
 
 fn doubts(label: &str, load: &Load) -> Vec<Doubt> {

@@ -5,6 +5,7 @@ use std::io::Write;
 use serde_json::json;
 
 use super::{FinishedRun, Format, FormatError};
+use crate::JudgedRun;
 
 /// The whole record except the history.
 pub(super) struct Json;
@@ -20,8 +21,8 @@ impl Format for Json {
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let run = &finished.run;
-        let anomalies = finished.judged().anomalies;
-        let document = json!({
+        let JudgedRun { anomalies, costs, .. } = finished.judged();
+        let mut document = json!({
             // Lossy, because JSON strings are Unicode, but file names may not be.
             "folder": finished.folder.origin().to_string_lossy(),
             "manifest": run.manifest,
@@ -31,6 +32,9 @@ impl Format for Json {
             "verdict": run.verdict.as_ref().map(|verdict| verdict.document(&anomalies)),
             "notes": run.notes,
         });
+        if let Some(faults) = document["timeline"].get_mut("faults") {
+            record::cost::add_to_json(faults, &costs);
+        }
         Ok(writeln!(out, "{document:#}")?)
     }
 

@@ -7,7 +7,7 @@ use record::{Run, Suite, format};
 use super::suite::{escaped, markdown, one_line};
 use super::text::rerun_command;
 use super::{FinishedRun, Format, FormatError};
-use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic, transactions};
+use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic, cost, transactions};
 
 /// Markdown summary.
 pub(super) struct Markdown;
@@ -53,7 +53,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     for note in notes.chain(store.map(|store| format!("The store: {store}."))) {
         text += &format!("- {}\n", escaped(&note));
     }
-    let numbers = view::key_numbers(run, Traffic::of(run).as_ref());
+    let numbers = view::key_numbers(judged, Traffic::of(run).as_ref());
     if !numbers.is_empty() {
         text += "\n| | | |\n|---|--:|---|\n";
         for number in numbers {
@@ -67,7 +67,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     }
     // An indented code block cannot be closed by its content.
     let command = rerun_command(run).map(|command| format!("\n    {}\n", one_line(&command)));
-    text + &others(&verdict_view.others) + &faults(run) + &command.unwrap_or_default()
+    text + &others(&verdict_view.others) + &faults(judged) + &command.unwrap_or_default()
 }
 
 /// A finding in Markdown: its proof, its cause, and what the store guarantees.
@@ -128,25 +128,47 @@ fn others(findings: &[Finding<'_>]) -> String {
     if text.is_empty() { text } else { text + "\n" }
 }
 
-fn faults(run: &Run) -> String {
-    let faults = run.timeline.as_ref().map_or(&[][..], |timeline| &timeline.faults);
+fn faults(judged: &JudgedRun<'_>) -> String {
+    let faults = judged
+        .run
+        .timeline
+        .as_ref()
+        .map_or(&[][..], |timeline| &timeline.faults);
     if faults.is_empty() {
         return String::new();
     }
     let time = |time: Option<u64>| time.map_or_else(|| "–".into(), format::duration);
-    let mut text = "\n| # | fault | effect | new leader | first write |\n|--:|---|---|--:|--:|\n".to_owned();
+    let measures = cost::MEASURES.iter().filter(|_| !judged.costs.is_empty());
+    let headings = Vec::from_iter(
+        measures
+            .map(|measure| measure.heading)
+            .chain(["new leader", "first write"]),
+    );
+    let mut text = format!(
+        "\n| # | fault | effect | {} |\n|--:|---|---|{}\n",
+        headings.join(" | "),
+        "--:|".repeat(headings.len())
+    );
     for (number, fault) in faults.iter().enumerate().take(ROWS_MAX) {
         let effect = if view::effective(fault) {
             "measured"
         } else {
             "**not shown**"
         };
+        let times = [fault.recovery.new_leader, fault.recovery.first_write].map(time);
+        let cells = Vec::from_iter(
+            judged
+                .costs
+                .get(number)
+                .into_iter()
+                .flat_map(cost::cells)
+                .chain(times),
+        );
         text += &format!(
-            "| {} | {} | {effect} | {} | {} |\n",
+            "| {} | {} | {effect} | {} |\n",
             number + 1,
             escaped(&fault.label),
-            time(fault.recovery.new_leader),
-            time(fault.recovery.first_write)
+            cells.join(" | ")
         );
     }
     let more = faults.len().saturating_sub(ROWS_MAX);

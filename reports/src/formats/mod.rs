@@ -20,6 +20,7 @@ mod page;
 pub mod prometheus;
 pub mod schema;
 mod selection;
+mod side_by_side;
 pub mod suite;
 mod text;
 pub mod trace;

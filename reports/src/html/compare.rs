@@ -12,12 +12,14 @@ use super::chart::{
 };
 use super::curve::{self, Line};
 use super::notes::{self, Note};
+use super::side_by_side::{self, RunLinks};
 use super::{shell, tables};
 use crate::compare::{
     Change, CheckComparison, Comparison, ComparisonVerdict, Difference, MetricComparison, Tally,
     found_in_new, readable,
 };
 use crate::detail::{Buckets, Slices};
+use crate::side_by_side::{Figures, SideBySide};
 
 /// The content of a comparison page.
 pub struct ComparedRuns<'a> {
@@ -74,7 +76,7 @@ pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
         .iter()
         .flat_map(|comparison| &comparison.notes);
     let notes: Vec<Note<'_>> = notes.map(|note| split_note(compared, note)).collect();
-    comparison_page(compared, &compared.headline(), &notes)
+    comparison_page(compared, &compared.headline(), &notes, None)
 }
 
 /// Splits the name of a run off a note, for [`render_comparison`], which has only the note's text.
@@ -98,7 +100,9 @@ pub(crate) fn comparison_page(
     compared: &ComparedRuns<'_>,
     headline: &ComparisonHeadline,
     notes: &[Note<'_>],
+    columns: Option<&SideBySide>,
 ) -> String {
+    let figures = columns.map(Figures::of);
     let ComparisonHeadline {
         word,
         reason,
@@ -108,10 +112,20 @@ pub(crate) fn comparison_page(
     let body = html! {
         header {
             p.kind { "Comparison" }
-            h1 { (names(&compared.new)) " vs. " (names(&compared.base)) }
+            @if let Some(columns) = columns {
+                h1 { (columns.title()) }
+                @for ((side, runs), column) in [("Base", &compared.base), ("New", &compared.new)].iter().zip(&columns.columns) {
+                    p.muted { (side) ": " (column.label) ", in " (names(runs)) }
+                }
+            } @else {
+                h1 { (names(&compared.base)) " vs. " (names(&compared.new)) }
+            }
         }
         (super::banner_of(class, icon, word, reason))
-        @if compared.comparison.is_some() { (notes::section(notes::CAVEATS, notes)) }
+        @if compared.comparison.is_some() {
+            (notes::section(notes::CAVEATS, notes))
+            @if let Some(figures) = &figures { (side_by_side::costs(figures, RunLinks(None))) }
+        }
         @if let Some(comparison) = compared.comparison.as_ref().filter(|comparison| !comparison.metrics.is_empty()) {
             (metrics(comparison, compared.noise))
             (curves(compared).unwrap_or_default())

@@ -34,16 +34,16 @@ mod proof;
 mod record_files;
 mod rows;
 mod shell;
+mod side_by_side;
 mod tables;
+mod throughput_curves;
 mod timeline;
 mod transactions;
 mod verdict;
 mod witness;
 
 use maud::{Markup, html};
-use record::{
-    Anomaly, Check, CheckName, Manifest, NodeInfo, Outcome, Run, RunKind, Timeline, Verdict, format,
-};
+use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, Verdict, format};
 
 pub(crate) use self::compare::comparison_page;
 pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
@@ -143,7 +143,7 @@ fn body(
         .is_some_and(|verdict| verdict.outcome >= Outcome::Liveness);
     let notes = [view::notes(run), detail.notes.clone()].concat();
     let proofs = proofs(judged, verdict_view.leading.as_ref(), detail, files, timeline);
-    let numbers = key_numbers(run, traffic.as_ref());
+    let numbers = key_numbers(judged, traffic.as_ref());
     // Without a finding, the numbers are the result.
     let numbers_lead = !has_failed && verdict_view.leading.is_none();
     html! {
@@ -163,7 +163,7 @@ fn body(
         (explanation::section(run, traffic.as_ref(), course).unwrap_or_default())
         @if has_failed { (notes::section("Notes on this run", &notes::unnamed(&notes))) }
         @if !numbers_lead { (numbers) }
-        @if !timeline.faults.is_empty() { (tables::faults(&timeline.faults, files)) }
+        @if !timeline.faults.is_empty() { (tables::costs(&timeline.faults, &judged.costs, files)) (tables::faults(&timeline.faults, files)) }
         (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
         (checks)
         @if let Some(traffic) = traffic.as_ref().filter(|t| !t.operations.is_empty()) {
@@ -179,6 +179,7 @@ fn body(
 }
 
 fn title(run: &Run) -> Markup {
+    let label = run.manifest.as_ref().and_then(Label::of);
     html! {
         header {
             p.kind {
@@ -191,32 +192,11 @@ fn title(run: &Run) -> Markup {
                     " · " (manifest.started_at) " · " (view::duration(run)) " · seed " (manifest.seed)
                 }
             }
-            h1 { (run.name()) @if let Some(store) = run.manifest.as_ref().and_then(store) { " " span.store { "on " (store) } } }
+            h1 { (run.name()) @if let Some(label) = &label { " " span.store { "on " (label.store) } } }
+            @if let Some(label) = label.filter(|label| !label.settings.is_empty()) { p.muted { "with " (label.settings.join(", ")) } }
             @if let Some(about) = run.manifest.as_ref().map(|m| &m.about).filter(|a| !a.is_empty()) { p.about { (about) } }
         }
     }
-}
-
-/// What was tested: the store with its version, or else the target, which is all that a load or an older run has recorded.
-fn store(manifest: &Manifest) -> Option<String> {
-    let configuration = &manifest.configuration;
-    let target = configuration["target"]
-        .as_str()
-        .or(configuration["cluster"]["target"].as_str());
-    let store = manifest.store().or(target.map(str::to_owned))?;
-    Some(
-        if manifest
-            .nodes
-            .iter()
-            .any(|node| node.endpoint == NodeInfo::SIMULATED)
-        {
-            store + ", simulated"
-        } else if manifest.is_external() {
-            store + ", external cluster"
-        } else {
-            store
-        },
-    )
 }
 
 fn tone_class(tone: Tone) -> &'static str {
@@ -244,8 +224,8 @@ fn caveats(notes: &[String]) -> Markup {
 }
 
 /// The key numbers, at most eight.
-fn key_numbers(run: &Run, traffic: Option<&Traffic<'_>>) -> Markup {
-    let mut numbers: Vec<view::KeyNumber> = view::key_numbers(run, traffic);
+fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Markup {
+    let mut numbers: Vec<view::KeyNumber> = view::key_numbers(judged, traffic);
     numbers.truncate(8);
     html! {
         @if !numbers.is_empty() {

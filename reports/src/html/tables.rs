@@ -3,6 +3,7 @@
 //! Missing numbers have an explanation.
 
 use maud::{Markup, html};
+use record::cost::FaultCost;
 use record::{
     Check, CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict, format,
 };
@@ -13,7 +14,7 @@ use super::chart::{
 };
 use super::fold;
 use super::record_files::RecordFiles;
-use crate::view::{self, Traffic, repeats};
+use crate::view::{self, Traffic, cost, repeats};
 
 const ERROR_ROWS_MAX: usize = 50;
 const FAULT_ROWS_MAX: usize = 200;
@@ -70,6 +71,26 @@ pub(super) fn badge(class: &str, icon: &str, word: &str) -> Markup {
     html! { span.badge.(class) { span aria-hidden="true" { (icon) } " " (word) } }
 }
 
+/// What each fault has cost; empty for an older run.
+pub(super) fn costs(faults: &[FaultWindow], costs: &[FaultCost], files: RecordFiles) -> Markup {
+    let measures = cost::MEASURES.iter().map(|measure| Number(measure.heading));
+    let columns = Vec::from_iter([Number("#"), Text("fault")].into_iter().chain(measures));
+    html! {
+        @if !costs.is_empty() {
+            section id="costs" {
+                h2 { "What each fault cost" }
+                (chart::table("faults", &columns, &html! {
+                    @for (n, (fault, cost)) in faults.iter().zip(costs).enumerate().take(FAULT_ROWS_MAX) {
+                        tr { td.number { (n + 1) } td.text { (fault.label) } @for cell in cost::cells(cost) { td.number { (cell) } } }
+                    }
+                }))
+                (files.omitted(costs.len().saturating_sub(FAULT_ROWS_MAX), "more fault", " in timeline.json"))
+                p.muted { (cost::LEGEND) }
+            }
+        }
+    }
+}
+
 /// Every fault, with its measured effect and the recovery from it.
 pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
     let cell = |time: Option<Nanos>| chart::or_dash(time, format::duration);
@@ -115,9 +136,9 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
                  Converged: from the healing until every node had applied what was committed by then."
             }
             p.muted {
-                "90 % throughput: until throughput was back at 90 % of its previous level. A drop that does not begin at once \
-                 counts only if it goes below 50 % before the healing. Shortfall: how many operations fewer were acknowledged \
-                 until then than at the previous level."
+                "90 % throughput: until throughput was back at 90 % of its previous level after its last drop. A drop that does not \
+                 begin at once counts only if it goes below 50 %. Shortfall: how many operations fewer were acknowledged \
+                 in all drops than at the previous level."
             }
             p.muted {
                 "–: it did not happen, or was not measured. Throughput needs a steady load without groups of clients, and \

@@ -1,5 +1,6 @@
 //! The findings of a run, ordered and structured in the same way for every output.
 
+use record::cost::FaultCost;
 use record::format::grouped;
 use record::transaction::Proof;
 use record::{
@@ -22,6 +23,8 @@ pub struct JudgedRun<'a> {
     pub(crate) run: &'a Run,
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) episodes: Episodes,
+    /// One for each fault of the timeline, or none.
+    pub(crate) costs: Vec<FaultCost>,
     pub(crate) logs: Vec<Excerpt>,
     pub(crate) periods: FindingPeriods,
 }
@@ -69,6 +72,7 @@ impl<'a> JudgedRun<'a> {
             run,
             anomalies,
             episodes,
+            costs: Vec::new(),
             logs: Vec::new(),
             periods: FindingPeriods::default(),
         }
@@ -80,10 +84,17 @@ impl<'a> JudgedRun<'a> {
         JudgedRun { episodes, ..self }
     }
 
+    /// Adds what each fault has cost.
+    #[doc(hidden)]
+    pub fn with_costs(self, costs: Vec<FaultCost>) -> JudgedRun<'a> {
+        JudgedRun { costs, ..self }
+    }
+
     /// A run with the anomalies in its directory. If they cannot be read, the checks of the verdict stand for them.
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
-            .with_episodes(folder.read_episodes().unwrap_or_default());
+            .with_episodes(folder.read_episodes().unwrap_or_default())
+            .with_costs(folder.read_costs().unwrap_or_default());
         with_evidence(judged, folder)
     }
 

@@ -3,6 +3,7 @@
 //! Both use this module, so they agree. Contradictions in a record become notes, so that no run looks better than its
 //! record. Pure: no clock, no disk.
 
+pub(crate) mod cost;
 pub(crate) mod course;
 mod findings;
 mod headline;
@@ -271,12 +272,13 @@ pub(crate) struct KeyNumber {
 }
 
 /// The numbers that summarize the run, as far as they are recorded.
-pub(crate) fn key_numbers(run: &Run, traffic: Option<&Traffic<'_>>) -> Vec<KeyNumber> {
+pub(crate) fn key_numbers(judged: &JudgedRun<'_>, traffic: Option<&Traffic<'_>>) -> Vec<KeyNumber> {
+    let run = judged.run;
     let faults = run.timeline.as_ref().map_or(&[][..], |t| &t.faults);
     // Recovery times matter more, so the median makes room for them.
     let mut numbers = traffic.map_or_else(Vec::new, |t| traffic_numbers(t, faults.is_empty()));
     if !faults.is_empty() {
-        numbers.extend(fault_numbers(run, faults));
+        numbers.extend(fault_numbers(judged, faults));
     }
     numbers.extend(
         statistic::of_run(Output::Headline, run).map(|(statistic, value)| KeyNumber {
@@ -369,7 +371,7 @@ fn latency_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
     numbers.collect()
 }
 
-fn fault_numbers(run: &Run, faults: &[FaultWindow]) -> Vec<KeyNumber> {
+fn fault_numbers(judged: &JudgedRun<'_>, faults: &[FaultWindow]) -> Vec<KeyNumber> {
     let (with_effect, all) = (
         faults.iter().filter(|f| effective(f)).count() as u64,
         faults.len() as u64,
@@ -384,8 +386,18 @@ fn fault_numbers(run: &Run, faults: &[FaultWindow]) -> Vec<KeyNumber> {
         value: format::grouped(all),
         detail,
     }];
+    if let Some((fault, cost)) = judged.costliest_fault() {
+        let [without_write, lost, ..] = cost::cells(cost);
+        numbers.push(KeyNumber {
+            name: "costliest fault: without a write",
+            value: without_write,
+            detail: format!("{}; writes lost: {lost}", fault.label),
+        });
+        return numbers;
+    }
+    // An older run has no costs.
     numbers.extend(
-        slowest(run, |f| f.recovery.first_write).map(|(time, fault)| KeyNumber {
+        slowest(judged.run, |f| f.recovery.first_write).map(|(time, fault)| KeyNumber {
             name: "longest time to first write",
             value: format::duration(time),
             detail: fault.label.clone(),

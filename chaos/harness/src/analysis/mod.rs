@@ -12,9 +12,11 @@
 //! This module knows no scenario and no kind of fault.
 
 pub(crate) mod attempts;
+pub(crate) mod cost;
 mod coverage;
 pub(crate) mod events;
 pub(crate) mod history;
+mod idle_gaps;
 mod invocations;
 pub(crate) mod lag;
 pub(crate) mod recovery;

@@ -40,9 +40,9 @@ pub(super) struct Throughput {
 pub(super) struct ThroughputLoss {
     /// Operations per second before the fault.
     pub(super) before: f64,
-    /// Time to recovery; 0 if throughput never dropped.
+    /// Time to the recovery from the last drop; 0 if throughput never dropped.
     pub(super) recovered_after: Option<Nanos>,
-    /// Missing acknowledgements until recovery, compared to the baseline.
+    /// Missing acknowledgements in all drops, compared to the baseline.
     pub(super) operations: u64,
 }
 
@@ -116,17 +116,25 @@ impl Throughput {
                 .chain(later)
                 .take_while(move |at| at + window <= until)
         };
-        let degraded_at = window_starts(from)
-            .take_while(|at| *at <= healed)
-            .find(|at| share(*at) < DEGRADED_SHARE);
-        let recovered_at =
-            window_starts(degraded_at.unwrap_or(from)).find(|at| share(*at) >= RECOVERED_SHARE);
-        let seen_until = recovered_at.unwrap_or(until).max(from);
-        let expected = before * (seen_until - from) as f64 / SECOND as f64;
-        ThroughputLoss {
-            before,
-            recovered_after: recovered_at.map(|recovered_at| recovered_at - from),
-            operations: (expected - self.count(from, seen_until) as f64).max(0.0) as u64,
+        let next_drop = |from: Nanos| window_starts(from).find(|at| share(*at) < DEGRADED_SHARE);
+        // The first period begins with the fault, so that a slight drop counts too. Each later one begins with a deep drop.
+        let (mut begin, mut dropped_at) = (from, next_drop(from).filter(|at| *at <= healed));
+        let mut operations = 0.0;
+        loop {
+            let recovered_at =
+                window_starts(dropped_at.unwrap_or(begin)).find(|at| share(*at) >= RECOVERED_SHARE);
+            let end = recovered_at.unwrap_or(until).max(begin);
+            let expected = before * (end - begin) as f64 / SECOND as f64;
+            operations += (expected - self.count(begin, end) as f64).max(0.0);
+            dropped_at = recovered_at.and_then(next_drop);
+            let Some(later) = dropped_at else {
+                return ThroughputLoss {
+                    before,
+                    recovered_after: recovered_at.map(|recovered_at| recovered_at - from),
+                    operations: operations as u64,
+                };
+            };
+            begin = later;
         }
     }
 
@@ -182,6 +190,20 @@ mod tests {
             (next.before, next.recovered_after, next.operations),
             (200.0, Some(0), 0)
         );
+    }
+
+    #[test]
+    fn a_good_second_between_two_outages_does_not_end_the_count() {
+        let acked = [
+            steady(0, 5000, 5),
+            steady(6000, 7000, 5),
+            steady(11_000, 20_000, 5),
+        ];
+        let loss = Throughput::new(acked.concat())
+            .loss_after(ms(5000), ms(5000), Some(ms(6000)), ms(20_000))
+            .unwrap();
+        assert_near(loss.recovered_after.unwrap(), ms(6000), ms(50));
+        assert_near(loss.operations, 1000, 10);
     }
 
     #[test]

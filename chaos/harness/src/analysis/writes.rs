@@ -6,7 +6,7 @@ use foldhash::fast::FixedState;
 use record::{Event, EventKind, Function, Nanos};
 
 /// A write that was acknowledged.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct AckedWrite {
     /// When the write was invoked.
     pub(crate) started: Nanos,
@@ -28,18 +28,19 @@ pub(crate) struct Writes {
 impl Writes {
     /// The writes in a history.
     pub(crate) fn from_events(events: &[Event]) -> Writes {
-        Writes::of(events, |f| f != Function::Read)
+        Writes::of(events, |event| event.f != Function::Read)
     }
 
     /// The writes that store a value. A delete changes nothing if its key is absent.
     pub(crate) fn of_values(events: &[Event]) -> Writes {
-        Writes::of(events, |f| matches!(f, Function::Write | Function::Cas))
+        Writes::of(events, |event| matches!(event.f, Function::Write | Function::Cas))
     }
 
-    fn of(events: &[Event], is_meant: impl Fn(Function) -> bool) -> Writes {
+    /// The operations whose events are meant, which may be reads too.
+    pub(super) fn of(events: &[Event], is_meant: impl Fn(&Event) -> bool) -> Writes {
         let mut open: HashMap<u64, Nanos, FixedState> = HashMap::default();
         let mut writes = Writes::default();
-        for event in events.iter().filter(|event| is_meant(event.f)) {
+        for event in events.iter().filter(|event| is_meant(event)) {
             if event.kind == EventKind::Invoke {
                 open.insert(event.process, event.time);
                 writes.started.push(event.time);

@@ -1,5 +1,6 @@
 //! The command line of `chaos`.
 
+mod bench;
 mod check;
 mod controls;
 mod display;
@@ -56,6 +57,7 @@ Load a replicated store, inject faults, and check its guarantees.
 To begin:
   chaos run leader-kill      kill leaders under load, and look for lost writes
   chaos hunt --target etcd   search the installed etcd for bugs for ten minutes
+  chaos bench --target etcd  measure its speed, and the cost of each fault
   chaos new my-first         write a scenario of your own
   chaos new --store my-db    describe a store of your own";
 
@@ -78,6 +80,10 @@ enum Command {
     ///
     /// What is found is shrunk to a small scenario.
     Hunt(hunt::HuntArgs),
+    /// Measure how fast stores are, and what each fault costs them.
+    ///
+    /// The stores take turns, for about ten minutes each. The result is one page, also as Markdown and CSV.
+    Bench(bench::BenchArgs),
     /// List the built-in scenarios, or those in a directory.
     List {
         /// Directory to list [default: chaos/scenarios if it exists, or else the built-in scenarios; and the gallery].
@@ -200,6 +206,9 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
+    if std::env::var_os(bench::AS_LOADGEN).is_some() {
+        return loadgen::cli::main();
+    }
     stores::arguments::main(|cli: Cli| match cli.command {
         // The panic of a node is a finding about the store, and keeps its exit code.
         node @ Command::Node(_) => dispatch(node),
@@ -245,6 +254,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),
         Command::Run(arguments) => run::main(arguments),
         Command::Hunt(arguments) => hunt::main(arguments),
+        Command::Bench(arguments) => bench::main(&arguments),
         Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),

@@ -63,7 +63,7 @@ fn duration(text: &str) -> Result<Span, String> {
 }
 
 /// Parses a rate as `loadgen` does: `/s` may be left out.
-fn rate(text: &str) -> Result<Rate, String> {
+pub(super) fn rate(text: &str) -> Result<Rate, String> {
     let rate = text.parse::<loadgen::Rate>().map(|rate| rate.as_f64());
     match rate {
         Ok(rate) if rate > 0.0 && rate <= 1e6 => Ok(Rate(rate)),

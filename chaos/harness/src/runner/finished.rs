@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use record::cost::FaultCost;
 use record::{Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict};
 use reports::detail::Detail;
 use reports::internal::{with_evidence, write_timed_logs};
@@ -11,7 +12,7 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
-use crate::verdict::folder::{Unfinished, write_record};
+use crate::verdict::folder::{Unfinished, write_record, write_timeline};
 use crate::verdict::{self, CheckOptions, Company, Exploration, Judgement, RunRecord};
 
 /// A run that has its verdict.
@@ -20,6 +21,7 @@ pub(crate) struct Finished {
     /// The contents of the run folder, always with a manifest and a verdict.
     pub(crate) run: record::Run,
     anomalies: Vec<Anomaly>,
+    costs: Vec<FaultCost>,
     /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
     pub(crate) exploration: Exploration,
@@ -38,7 +40,7 @@ impl Finished {
         ended: Result<RunRecord, Failure>,
     ) -> Result<Finished, RecordError> {
         let (folder, had_company) = (run.folder, run.had_company());
-        let mut company = Company::new(had_company);
+        let (mut company, mut costs) = (Company::new(had_company), Vec::new());
         let mut results = record::Run {
             folder: folder.name(),
             ..record::Run::default()
@@ -49,7 +51,10 @@ impl Finished {
                 record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
                 record.is_external = manifest.is_external();
                 record.had_company = had_company;
-                results.timeline = Some(write_record(run.scenario, folder, &mut manifest, &mut record)?);
+                let timeline =
+                    results
+                        .timeline
+                        .insert(write_record(run.scenario, folder, &mut manifest, &mut record)?);
                 let judged = panics::catch(|| {
                     let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
                     company = Company::of(run.scenario, &mut record, &judgement.verdict);
@@ -64,12 +69,7 @@ impl Finished {
                     }
                     .judgement()
                 });
-                // Only the page needs the periods, so the verdict stands without them.
-                let periods =
-                    panics::catch(|| verdict::finding_periods(run.scenario, &mut record, &judgement));
-                if let Ok(Err(error)) = periods.map(|periods| periods.write(folder)) {
-                    tracing::warn!("cannot record the times of the findings: {}", with_causes(&error));
-                }
+                costs = write_measurements(run, &mut record, timeline, &judgement);
                 (judgement, Some(record))
             }
             Err(failure) => {
@@ -96,6 +96,7 @@ impl Finished {
             folder: folder.clone(),
             run: results,
             anomalies,
+            costs,
             episodes,
             exploration,
             company,
@@ -131,8 +132,29 @@ impl Finished {
 
     /// The run for summaries and pages.
     pub(crate) fn judged(&self) -> JudgedRun<'_> {
-        JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone())
+        let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
+        judged.with_costs(self.costs.clone())
     }
+}
+
+/// Records the times of the findings and the costs of the faults, and returns the latter. The verdict stands without them.
+fn write_measurements(
+    run: &Run<'_>,
+    record: &mut RunRecord,
+    timeline: &mut record::Timeline,
+    judgement: &Judgement,
+) -> Vec<FaultCost> {
+    let periods = panics::catch(|| verdict::finding_periods(run.scenario, record, judgement));
+    if let Ok(Err(error)) = periods.map(|periods| periods.write(run.folder)) {
+        tracing::warn!("cannot record the times of the findings: {}", with_causes(&error));
+    }
+    let costs = panics::catch(|| verdict::fault_costs(run.scenario, record, judgement)).unwrap_or_default();
+    if !costs.is_empty()
+        && let Err(error) = write_timeline(run.scenario, run.folder, record, timeline, &costs)
+    {
+        tracing::warn!("cannot record the costs of the faults: {}", with_causes(&error));
+    }
+    costs
 }
 
 /// Adds the samples, the load and the messages to the results, and returns the details for their page.

@@ -333,6 +333,12 @@ fn begin_record(
     let mut manifest = manifest::begin(scenario, options, &folder);
     scenario.demands.record(&mut manifest);
     store_record::begin(scenario, is_external(place), &mut manifest);
+    store_record::add_settings(
+        scenario,
+        &options.node_arguments,
+        is_external(place),
+        &mut manifest,
+    );
     folder.write_manifest(&manifest)?;
     store_scenario(&folder, scenario, options)?;
     if let Some(place) = place {

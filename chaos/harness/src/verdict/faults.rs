@@ -1,14 +1,18 @@
-//! What the faults of a record did: the timeline that the checks ask, and the recovery from each fault.
+//! What the faults of a record did: the timeline that the checks ask, and the recovery from each fault and its cost.
 
 use std::collections::{BTreeSet, HashSet};
 
-use record::{CheckName, Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Value};
+use record::cost::FaultCost;
+use record::{
+    CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
+};
 
-use super::{Run, RunRecord, partitions};
+use super::{Judgement, Run, RunRecord, partitions, periods};
+use crate::analysis::cost::{Loss, Observed};
 use crate::analysis::history::CheckContext;
 use crate::analysis::recovery::{self, Leaders};
-use crate::analysis::timeline::{Availability, Events, Skew, Timeline};
-use crate::analysis::writes::Writes;
+use crate::analysis::timeline::{Availability, Events, Skew, Span, Timeline};
+use crate::analysis::writes::{AckedWrite, Writes};
 use crate::fault::{self, InjectedFault, PlannedFault, Process};
 use crate::scenario::{Scenario, Target};
 use crate::store::{Assumption, Guarantees};
@@ -60,6 +64,61 @@ pub(super) fn with_timeline<T>(
         writes,
         context,
     })
+}
+
+/// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
+pub(crate) fn fault_costs(
+    scenario: &Scenario,
+    record: &mut RunRecord,
+    judgement: &Judgement,
+) -> Vec<FaultCost> {
+    if record.windows.is_empty() || record.incomplete.is_some() {
+        return Vec::new();
+    }
+    let losses = periods::lost_writes(record, judgement).map(|lost| {
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        with_timeline(scenario, record, |run| {
+            let loss = |(invoke, end): &(Event, Event)| {
+                let (node, from, until) = (end.node.as_deref(), invoke.time, end.time);
+                Loss {
+                    process: end.process,
+                    write: AckedWrite {
+                        started: from,
+                        acked: until,
+                    },
+                    allowed_at: run.context.timeline.first_allowed_loss(Span {
+                        node,
+                        from,
+                        until,
+                        is_final: false,
+                    }),
+                }
+            };
+            lost.iter().map(loss).collect()
+        })
+    });
+    let has_groups = !scenario.workload.groups.is_empty();
+    // Groups of clients also ask followers, whose refusals would count as failures.
+    let latencies = record.latencies.as_ref().filter(|_| !has_groups);
+    let observed = Observed {
+        faults: &record.windows,
+        events: &record.events,
+        losses: losses.as_deref(),
+        final_reads_from: record.final_reads_from,
+        shard_outages: &Vec::from_iter(record.shard_waits.iter().map(|wait| wait.period)),
+        latencies: latencies.map(|log| (log, Measure::main(record.load.load.kind != LoopKind::Closed))),
+        has_groups,
+        end: record.load.ended,
+    };
+    let costs = observed.costs().into_iter().zip(&record.plan);
+    costs
+        .map(|(cost, planned)| FaultCost {
+            planned_fault: planned.to_string(),
+            ..cost
+        })
+        .collect()
 }
 
 /// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.

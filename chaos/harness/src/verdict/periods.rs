@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use checker::history::History;
-use record::{AnomalyKind, CheckName, CheckStatus, Nanos};
+use record::{AnomalyKind, CheckName, CheckStatus, Event};
 use reports::internal::{FindingPeriods, PeriodKind};
 
 use super::{Judgement, RunRecord, liveness, with_timeline};
+use crate::analysis::cost::LOSS_GAP_MAX;
 use crate::scenario::Scenario;
-
-/// Lost writes that were acknowledged at most this far apart belong to one period.
-const LOSS_GAP_MAX: Nanos = 500_000_000;
 
 /// The periods of the checks that have failed.
 pub(crate) fn finding_periods(
@@ -36,7 +34,8 @@ pub(crate) fn finding_periods(
         match (CheckName::parse(&check.name), check.status) {
             (_, CheckStatus::Pass | CheckStatus::Skipped | CheckStatus::Inconclusive) => {}
             (Some(CheckName::LostWrites), _) => {
-                let times = acknowledgements_of_lost_writes(record, judgement).unwrap_or_default();
+                let lost = lost_writes(record, judgement).unwrap_or_default();
+                let times = Vec::from_iter(lost.iter().map(|(_, acknowledged)| acknowledged.time));
                 for burst in times.chunk_by(|one, next| next - one <= LOSS_GAP_MAX) {
                     add(PeriodKind::LostWrites, burst[0], burst[burst.len() - 1]);
                 }
@@ -71,19 +70,21 @@ pub(crate) fn finding_periods(
     periods
 }
 
-/// When the writes were acknowledged that the verdict counts as lost, in ascending order.
-fn acknowledgements_of_lost_writes(record: &RunRecord, judgement: &Judgement) -> Option<Vec<Nanos>> {
-    let loss = judgement
-        .anomalies
-        .iter()
-        .find(|anomaly| anomaly.kind == AnomalyKind::LostWrites)?;
+/// Both events of each write that the verdict counts as lost, in order of acknowledgement; `None` if it does not say which these are.
+pub(super) fn lost_writes(record: &RunRecord, judgement: &Judgement) -> Option<Vec<(Event, Event)>> {
+    let mut checks = judgement.verdict.checks.iter();
+    if checks.find(|check| check.name == CheckName::LostWrites)?.status == CheckStatus::Pass {
+        return Some(Vec::new());
+    }
+    let mut anomalies = judgement.anomalies.iter();
+    let loss = anomalies.find(|anomaly| anomaly.kind == AnomalyKind::LostWrites)?;
     let history = History::new(&record.events).ok()?;
-    let lost = checker::lost_writes(&history, record.final_reads_from?).lost;
-    let times = lost
-        .iter()
-        .filter_map(|proof| Some(proof.operations.first()?.1.as_ref()?.time));
-    let mut times: Vec<Nanos> = times.collect();
-    times.sort_unstable();
+    let proofs = checker::lost_writes(&history, record.final_reads_from?).lost;
+    let writes = proofs
+        .into_iter()
+        .filter_map(|proof| proof.operations.into_iter().next());
+    let mut lost = Vec::from_iter(writes.filter_map(|(invoke, end)| Some((invoke, end?))));
+    lost.sort_by_key(|(_, acknowledged)| acknowledged.time);
     // The verdict counts fewer if it doubts some answers, and it does not say which.
-    (times.len() as u64 == loss.count).then_some(times)
+    (lost.len() as u64 == loss.count).then_some(lost)
 }

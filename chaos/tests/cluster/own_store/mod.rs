@@ -1,5 +1,6 @@
 //! Runs on a store that only a store file describes: the small Raft store in `store.py`.
 
+mod bench;
 mod commands;
 mod doctor;
 mod etcd_http;

@@ -377,11 +377,20 @@ impl Shared {
         match self.read_route(call).unwrap_or(self.options.route) {
             Route::Leader => {
                 let known = self.keys.as_ref().and_then(|keys| keys.endpoint(call.key()));
-                known.unwrap_or_else(|| self.preferred.load(Ordering::Relaxed))
+                known
+                    .or_else(|| self.named_leader())
+                    .unwrap_or_else(|| self.preferred.load(Ordering::Relaxed))
             }
             Route::RoundRobin => self.round_robin.fetch_add(1, Ordering::Relaxed) % self.given.max(1),
             Route::Endpoint(number) => number,
         }
+    }
+
+    /// The number of the endpoint of [`Target::named_leader`].
+    fn named_leader(&self) -> Option<usize> {
+        let address = self.target.named_leader()?;
+        let endpoints = self.endpoints.read().unwrap_or_else(PoisonError::into_inner);
+        endpoints.iter().position(|endpoint| endpoint.address == address)
     }
 
     /// Updates the preferred endpoint after an answer.

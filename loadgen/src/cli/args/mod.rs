@@ -90,7 +90,7 @@ pub(super) enum Command {
     /// Print the JSON Schema of a run's output.
     Schema(SchemaArgs),
     /// Compare two sets of recorded runs, or two live targets.
-    Compare(CompareArgs),
+    Compare(Box<CompareArgs>),
     /// Find the highest rate that meets an objective.
     Search(Box<SearchArgs>),
     /// Measure latency at several rates.

@@ -41,6 +41,13 @@ impl Check<'_> {
                 );
             }
         }
+        for (name, known) in file.non_defaults.iter().filter(|(name, _)| !file.takes(name)) {
+            self.refuse(
+                self.source.key(known, name),
+                format!("`--with` cannot set `{name}`, so nobody could restore its default"),
+                format!("add it to `settings`, and write `{{with.{name}}}` in the place of its value"),
+            );
+        }
         let source = self.source;
         let mut declared: Vec<(&str, &str, Option<Location>)> = Vec::new();
         declared.extend(

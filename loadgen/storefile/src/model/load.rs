@@ -6,7 +6,7 @@ use hosts::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Command, Definition, Text};
+use super::{Command, Definition, NonDefault, Text};
 
 /// What differs when `loadgen` starts the nodes. `loadgen` only measures, and injects no faults.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -18,6 +18,8 @@ pub struct Load {
     pub command: Option<Command>,
     /// Instead of `node.files`.
     pub files: Option<BTreeMap<String, Text>>,
+    /// Instead of `non_defaults`.
+    pub non_defaults: Option<BTreeMap<String, Spanned<NonDefault>>>,
     /// Instead of `node.single_process`.
     pub single_process: Option<bool>,
     /// Instead of `node.starts_within`. It is also the time for the cluster to form.
@@ -43,6 +45,9 @@ impl Definition {
         }
         if let Some(files) = load.files.take() {
             node.files = files;
+        }
+        if let Some(non_defaults) = load.non_defaults.take() {
+            self.non_defaults = non_defaults;
         }
         node.single_process = load.single_process.unwrap_or(node.single_process);
         node.starts_within = load.starts_within.take().or(node.starts_within.take());

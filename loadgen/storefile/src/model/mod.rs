@@ -9,6 +9,7 @@ mod isolation;
 mod load;
 mod locks;
 mod node;
+mod non_default;
 mod numbers;
 mod operators;
 mod options;
@@ -31,6 +32,7 @@ pub use isolation::{IsolationModel, IsolationPromise};
 pub use load::Load;
 pub use locks::Locks;
 pub use node::{List, Members, Network, Node, OnDiskError, Ready};
+pub use non_default::NonDefault;
 pub use operators::{Operators, Request};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
@@ -75,6 +77,9 @@ pub struct Definition {
     /// For some of `settings`, all values that they may have.
     #[serde(default)]
     pub allowed: BTreeMap<String, Spanned<Vec<String>>>,
+    /// The settings to which this file gives another value than the store's maker, by their names in `with`. Results name them.
+    #[serde(default)]
+    pub non_defaults: BTreeMap<String, Spanned<NonDefault>>,
     /// Placeholders that pass further settings on to the store, by the names in its own manual.
     #[serde(default)]
     pub options: BTreeMap<String, Spanned<Options>>,

@@ -103,6 +103,10 @@ impl Target for Declared {
         self.client.start_client(timeout)
     }
 
+    fn named_leader(&self) -> Option<&str> {
+        self.client.named_leader()
+    }
+
     fn restart_client(&self) -> BoxFuture<'_, bool> {
         self.client.restart_client()
     }

@@ -106,6 +106,24 @@ pub enum InvalidEndpoints {
 }
 
 impl Endpoints {
+    /// The settings that are not the defaults of the store's maker, as `name=value` and without secrets.
+    #[doc(hidden)]
+    pub fn non_default_settings(&self) -> Vec<String> {
+        let given = edges::secrets::mask_settings(self.parameters.settings.clone());
+        let file = self
+            .file
+            .as_ref()
+            .map(|(_, file)| *file)
+            .or(crate::builtin::file(self.target.scheme()));
+        match file.filter(|_| self.wants_local_cluster()) {
+            Some(file) => file.for_load().non_default_settings(&given),
+            None => given
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect(),
+        }
+    }
+
     /// The kind of store.
     pub fn target(&self) -> &Arc<dyn Target> {
         &self.target

@@ -6,7 +6,11 @@ version: [mariadbd, --version]
 # At the last two, a node receives the writes that it has missed, or all data.
 ports: [sql, group, ist, sst]
 
-settings: { wsrep_sync_wait: '', cas: '', isolation: '', wsrep_provider_options: '' }
+settings: { wsrep_sync_wait: '', cas: '', isolation: '', wsrep_provider_options: '', gcache_size: 32M }
+non_defaults:
+  gcache_size: { is: 32M, default: 128M }
+  innodb_log_file_size: { is: 16M, default: 96M }
+  skip_name_resolve: { is: 'ON', default: 'OFF' }
 options:
   variables: { each: '{name} = {value}' }
 reserved: [datadir, port, bind_address, wsrep_cluster_address, wsrep_node_address, wsrep_sst_receive_address,
@@ -36,7 +40,7 @@ node:
       wsrep_node_address = {group}
       wsrep_sst_method = rsync
       wsrep_sst_receive_address = {sst}
-      wsrep_provider_options = "gmcast.listen_addr=tcp://{group}; ist.recv_addr={ist}; gcache.size=32M; {with.wsrep_provider_options}"
+      wsrep_provider_options = "gmcast.listen_addr=tcp://{group}; ist.recv_addr={ist}; gcache.size={with.gcache_size}; {with.wsrep_provider_options}"
       {variables}
     start.sh: |
       # Starts a node like the service of Debian. After a crash, the node first finds out from its data how far it had come.

@@ -9,7 +9,17 @@ version: [sh, -c, 'exec "$(command -v initdb || ls -v /usr/lib/postgresql/*/bin/
 ports: [server, patroni, etcd, etcd-peer]
 
 # `dcs` is the interface of etcd, by the name of its section in the configuration of Patroni. `isolation` is the level of transactions.
-settings: { dcs: etcd3, isolation: '' }
+settings: { dcs: etcd3, isolation: '', use_pg_rewind: 'true', remove_data_directory_on_rewind_failure: 'true' }
+non_defaults:
+  ttl: { is: 8, default: 30, restore: true }
+  loop_wait: { is: 2, default: 10, restore: true }
+  retry_timeout: { is: 3, default: 10, restore: true }
+  use_pg_rewind: { is: 'true', default: 'false' }
+  remove_data_directory_on_rewind_failure: { is: 'true', default: 'false' }
+  postgresql.max_connections: { is: 200, default: 100 }
+  postgresql.shared_buffers: { is: 32MB, default: 128MB }
+  postgresql.deadlock_timeout: { is: 50ms, default: 1s, restore: true }
+  postgresql.dynamic_shared_memory_type: { is: mmap, default: posix }
 allowed: { dcs: [etcd3, etcd] }
 options:
   dynamic:
@@ -51,9 +61,9 @@ node:
       {dynamic}
           postgresql:
             # So that a former leader can follow again.
-            use_pg_rewind: true
+            use_pg_rewind: {with.use_pg_rewind}
             # A `pg_rewind` that a fault interrupts leaves data from which the server never starts again.
-            remove_data_directory_on_rewind_failure: true
+            remove_data_directory_on_rewind_failure: {with.remove_data_directory_on_rewind_failure}
             parameters:
               wal_log_hints: "on"
               max_connections: 200

@@ -11,7 +11,7 @@ use crate::redis::client::resp::Value;
 use crate::store::StartedCluster;
 
 /// The name under which the Sentinels know the cluster.
-const CLUSTER: &str = "whitewater";
+pub(super) const CLUSTER: &str = "whitewater";
 /// The name of the Sentinels' port in a store file that starts them.
 pub(super) const PORT: &str = "sentinel";
 

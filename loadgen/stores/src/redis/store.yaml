@@ -5,7 +5,18 @@ install: apt-get install redis-server
 version: [redis-server, --version]
 ports: [server, sentinel]
 
-settings: { wait: '' }
+# The last three are those of the Sentinels.
+settings: { wait: '', ask-sentinels: 'no', down-after-milliseconds: 3000, failover-timeout: 10000, parallel-syncs: '' }
+non_defaults:
+  # The usual drivers do. Clients that do not go on writing to a deposed primary, which shows more anomalies.
+  ask-sentinels: { is: 'no', default: 'yes', restore: true }
+  down-after-milliseconds: { is: 3000, default: 30000, restore: true }
+  failover-timeout: { is: 10000, default: 180000, restore: true }
+  parallel-syncs: { is: (all nodes), default: 1 }
+  repl-timeout: { is: 5, default: 60, restore: true }
+  repl-ping-replica-period: { is: 1, default: 10, restore: true }
+  repl-diskless-sync-delay: { is: 0, default: 5 }
+  enable-debug-command: { is: local, default: 'no' }
 options:
   directives:
     each: '{name} {value}'
@@ -20,6 +31,7 @@ choices:
   # The first node begins as the primary.
   follow: { if: '{number}', is: '1', else: ['replicaof {host} {first.server.advertised.port}'] }
   follow-flag: { if: '{number}', is: '1', else: [--replicaof, '{host}', '{first.server.advertised.port}'] }
+  parallel-syncs: { if: '{with.parallel-syncs}', then: ['{with.parallel-syncs}'], else: ['{nodes}'] }
 
 node:
   files:
@@ -45,9 +57,9 @@ node:
       sentinel announce-ip {host}
       sentinel announce-port {sentinel.advertised.port}
       sentinel monitor whitewater {host} {first.server.advertised.port} {majority}
-      sentinel down-after-milliseconds whitewater 3000
-      sentinel failover-timeout whitewater 10000
-      sentinel parallel-syncs whitewater {nodes}
+      sentinel down-after-milliseconds whitewater {with.down-after-milliseconds}
+      sentinel failover-timeout whitewater {with.failover-timeout}
+      sentinel parallel-syncs whitewater {parallel-syncs}
   commands:
     - [redis-server, '{folder}/server.conf']
     - [redis-server, '{folder}/sentinel.conf', --sentinel]
@@ -61,12 +73,13 @@ node:
 loadgen:
   ports: [server]
   files: {}
+  non_defaults: { repl-diskless-sync-delay: { is: 0, default: 5 } }
   command: [redis-server, --port, '{server.port}', --bind, '{host}', --dir, '{data}', --repl-diskless-sync-delay, '0',
     '{follow-flag}', '{directives}']
   single_process: true
   starts_within: 30s
 
-client: { builtin: redis, with: { wait: '{with.wait}' } }
+client: { builtin: redis, with: { wait: '{with.wait}', ask-sentinels: '{with.ask-sentinels}' } }
 locks: { renewals: true }
 observer: redis
 # These make the verdict stricter. In a copy, keep only those that hold for your store.

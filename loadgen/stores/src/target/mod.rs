@@ -200,6 +200,12 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
         (None, None)
     }
 
+    /// The endpoint that a service beside the nodes names as the leader, if the client asks one. It gets the first attempt of an operation.
+    #[doc(hidden)]
+    fn named_leader(&self) -> Option<&str> {
+        None
+    }
+
     /// Whether the errors of followers name the address of the leader: see [`Target::leader_hint`].
     fn gives_leader_hints(&self) -> bool {
         false

@@ -5,6 +5,14 @@ version: [java, -cp, '{classes}', org.apache.zookeeper.version.VersionInfoMain]
 ports: [client, quorum, election]
 
 settings: { sync: '' }
+# The first three have no useful default in the program, so these are the values of `zoo_sample.cfg`.
+non_defaults:
+  tickTime: { is: 500, default: 2000, restore: true }
+  initLimit: { is: 20, default: 10, restore: true }
+  syncLimit: { is: 10, default: 5, restore: true }
+  maxSessionTimeout: { is: 3600000, default: 40000 }
+  maxClientCnxns: { is: 0, default: 60 }
+  admin.enableServer: { is: 'false', default: 'true' }
 options:
   properties: { each: '{name}={value}' }
 reserved: [dataDir, clientPort, clientPortAddress, dynamicConfigFile]

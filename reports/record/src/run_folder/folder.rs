@@ -19,6 +19,7 @@ use super::{
     RecordError, SCHEMA_VERSION, rfc3339,
 };
 use crate::Episodes;
+use crate::cost::FaultCost;
 use crate::effects::FaultEffect;
 use crate::{Observation, OutputFile, Timeline, Verdict};
 
@@ -189,12 +190,13 @@ impl RunFolder {
         self.write_json(TIMELINE_FILE, timeline)
     }
 
-    /// Writes `timeline.json` with the effects of its faults, and with the episodes of the run if it had any.
+    /// Writes `timeline.json` with the effects and the costs of its faults, and with the episodes of the run if it had any.
     #[doc(hidden)]
     pub fn write_timeline_with(
         &self,
         timeline: &Timeline,
         effects: &[FaultEffect],
+        costs: &[FaultCost],
         episodes: &Episodes,
     ) -> Result<(), RecordError> {
         #[derive(Serialize)]
@@ -202,18 +204,47 @@ impl RunFolder {
             #[serde(skip_serializing_if = "Option::is_none")]
             episodes: Option<&'a Episodes>,
             effects: &'a [FaultEffect],
-            #[serde(flatten)]
-            timeline: &'a Timeline,
+            phases: &'a [crate::Phase],
+            faults: serde_json::Value,
+            samples: &'a [crate::NodeSample],
+            #[serde(skip_serializing_if = "Option::is_none")]
+            final_reads_from: &'a Option<crate::Nanos>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            halt: &'a Option<crate::Halt>,
         }
-        let episodes = Some(episodes).filter(|episodes| !episodes.is_empty());
-        self.write_json(
-            TIMELINE_FILE,
-            &Document {
-                episodes,
-                effects,
-                timeline,
-            },
-        )
+        let Timeline {
+            phases,
+            faults,
+            samples,
+            final_reads_from,
+            halt,
+        } = timeline;
+        let document = Document {
+            episodes: Some(episodes).filter(|episodes| !episodes.is_empty()),
+            effects,
+            phases,
+            faults: crate::cost::faults_json(faults, costs),
+            samples,
+            final_reads_from,
+            halt,
+        };
+        self.write_json(TIMELINE_FILE, &document)
+    }
+
+    /// What each fault in `timeline.json` has cost; empty in a run of a release before 0.3.0.
+    #[doc(hidden)]
+    pub fn read_costs(&self) -> Result<Vec<FaultCost>, RecordError> {
+        #[derive(Deserialize)]
+        struct Fault {
+            recovery: FaultCost,
+        }
+        #[derive(Default, Deserialize)]
+        struct Document {
+            faults: Vec<Fault>,
+        }
+        let Document { faults } = self.read_json(TIMELINE_FILE)?.unwrap_or_default();
+        let costs = faults.into_iter().map(|fault| fault.recovery);
+        Ok(costs.take_while(|cost| !cost.planned_fault.is_empty()).collect())
     }
 
     /// What each fault in `timeline.json` did.
@@ -352,7 +383,7 @@ pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(),
 }
 
 /// Reads a JSON document; `None` if it does not exist. A newer schema is an error.
-pub(super) fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordError> {
+pub fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordError> {
     let Some(text) = read_optional(path)? else {
         return Ok(None);
     };

@@ -62,10 +62,11 @@ impl Manifest {
         })
     }
 
-    /// Like [`Manifest::store`], followed by what the run has left out because the store file lacks it.
+    /// The label of the run, followed by what the run has left out because the store file lacks it.
     #[doc(hidden)]
     pub fn store_with_lacks(&self) -> Option<String> {
-        let (store, mut text) = (&self.configuration["cluster"]["store"], self.store()?);
+        let store = &self.configuration["cluster"]["store"];
+        let mut text = self.store().and(super::Label::of(self))?.to_string();
         let lacks = store["lacks"].as_array().into_iter().flatten();
         let lacks: Vec<&str> = lacks.filter_map(serde_json::Value::as_str).collect();
         if !lacks.is_empty() {

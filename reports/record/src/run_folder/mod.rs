@@ -10,6 +10,7 @@ mod gallery;
 mod hunt;
 mod identity;
 mod journal;
+mod label;
 pub mod latest;
 mod load;
 mod log_times;
@@ -32,7 +33,7 @@ pub use digest::{HistoryDigest, history_digest};
 pub use error::{RecordError, io_error};
 pub use folder::{
     DEFAULT_RUNS_ROOT, HISTORY_FILE, LATENCY_FILE, LOAD_FILE, MANIFEST_FILE, OBSERVATIONS_FILE, REPORT_FILE,
-    RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path,
+    RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path, read_document,
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
 pub use hunt::{
@@ -44,6 +45,7 @@ pub use journal::{
     History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine, history_text,
     parse_history,
 };
+pub use label::{Label, Promises};
 pub use load::{
     Confidence, Counts, EffectiveCounts, EndpointLoad, FurtherPercentile, Interval, Lag, Load, LoadPhase,
     LoadVerdict, LoopKind, Measure, OperationLoad, OutcomeLoad, Percentiles, TermLoad,

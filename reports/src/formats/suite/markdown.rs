@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use record::{Suite, SuiteRun, format};
 
-use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
+use super::{headline, listed, not_passed, passed, reason, word};
 
 /// Maximum number of listed runs that did not pass.
 const RUNS_MAX: usize = 50;
@@ -24,25 +24,20 @@ pub fn markdown(suite: &Suite) -> String {
 /// Like [`markdown()`], within this number of bytes. The table is always complete; runs that do not fit are counted.
 pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
     let mut text = format!("### {}: {}\n\n", escaped(&suite.name), headline(suite));
-    text += &format!("| scenario | passed | {} | not passed |\n", MEASURES.join(" | "));
-    text += "|---|--:|---|---|---|---|---|\n";
+    text += "| scenario | passed | not passed |\n|---|--:|---|\n";
     for scenario in &suite.scenarios {
-        let runs = scenario.runs();
         let results: Vec<String> = not_passed(suite, scenario)
             .into_iter()
             .map(|(_, text)| text)
             .collect();
         text += &format!(
-            "| {} | {} | {} | {} |\n",
+            "| {} | {} | {} |\n",
             escaped(&scenario.scenario),
             passed(suite, scenario),
-            cells(&scenario.recovery, runs)
-                .map(|cell| escaped(&cell))
-                .join(" | "),
             results.join(", "),
         );
     }
-    text += &format!("\n{}\n\n", escaped(LEGEND));
+    text.push('\n');
     let not_passed = listed(suite);
     let mut shown = 0;
     for run in not_passed.iter().take(RUNS_MAX) {

@@ -22,9 +22,8 @@ use crate::view::{ALLOWED_ANOMALY, Shortened};
 const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "shortfall"];
 
 /// Explains the recovery columns.
-const LEGEND: &str = "times: seconds after a fault, the median of a run's faults; shortfall: operations, the sum of a run. Each is \
-                      the median over the runs, with its 95 % interval from six runs on. never: not by the end, or for throughput \
-                      by the next fault; * some runs have no value, – none has";
+const LEGEND: &str = "times: seconds after the fault; shortfall: operations. Each is the median over the runs, with its 95 % interval \
+                      from six runs on. never: not by the end, or for throughput by the next fault; * some runs have no value, – none has";
 
 /// `18 of 20 runs passed, 1 violation, 1 inconclusive`.
 fn headline(suite: &Suite) -> String {

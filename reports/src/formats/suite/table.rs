@@ -13,35 +13,24 @@ const RUNS_MAX: usize = 10;
 /// Maximum number of listed faults; `suite.json` has all.
 const FAULTS_MAX: usize = 20;
 
-/// A row per scenario, with its intervals and other outcomes below it, and a line per run that did not pass.
+/// A row per scenario, with its other outcomes below it, and a line per run that did not pass.
 pub fn table(suite: &Suite) -> String {
     let mut text = format!("{}\n", headline(suite));
     if suite.scenarios.is_empty() {
         return text;
     }
-    let titles = ["", "passed"].into_iter().chain(MEASURES);
-    let mut rows = vec![Vec::from_iter(titles.map(str::to_owned))];
-    for scenario in &suite.scenarios {
-        let (medians, intervals) = medians_and_intervals(&scenario.recovery, scenario.runs());
-        rows.push(
-            [
-                vec![format::printable(&scenario.scenario), passed(suite, scenario)],
-                medians,
-            ]
-            .concat(),
-        );
-        rows.push([vec![String::new(); 2], intervals].concat());
-    }
+    let mut rows = vec![vec![String::new(), "passed".to_owned()]];
+    let row = |scenario: &ScenarioRuns| vec![format::printable(&scenario.scenario), passed(suite, scenario)];
+    rows.extend(suite.scenarios.iter().map(row));
     truncate_names(&mut rows);
     let lines = format::aligned(&rows, |column| column == 1);
     text += &joined(&lines[..1]);
-    for (scenario, lines) in suite.scenarios.iter().zip(lines[1..].chunks(2)) {
-        text += &joined(lines);
+    for (scenario, line) in suite.scenarios.iter().zip(&lines[1..]) {
+        text += &format!("{line}\n");
         for (_, outcome) in not_passed(suite, scenario) {
             text += &format!("  {outcome}\n");
         }
     }
-    text += &format!("{}\n", wrapped(LEGEND));
     let not_passed = listed(suite);
     for run in not_passed.iter().take(RUNS_MAX) {
         text += &format!("{}\n", format::printable(&line(run)));
@@ -71,7 +60,7 @@ pub fn faults(scenario: &ScenarioRuns) -> String {
     if scenario.faults.len() > FAULTS_MAX {
         text += &format!("… {} more in suite.json\n", scenario.faults.len() - FAULTS_MAX);
     }
-    text
+    text + &wrapped(LEGEND) + "\n"
 }
 
 /// The recovery columns as two rows: side by side, they would be too wide.

@@ -101,18 +101,13 @@ fn the_table_has_each_scenario_within_the_width() {
     );
     let rows = lines.iter().skip_while(|line| !line.starts_with("leader-kill"));
     let rows = rows
-        .take(3)
+        .take(2)
         .map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
-    assert_eq!(
-        Vec::from_iter(rows),
-        [
-            "leader-kill 6/7 12.41* 12.43 never –",
-            "10.38–14.45 10.40–14.47 0.70–never",
-            "1 violation"
-        ]
+    assert_eq!(Vec::from_iter(rows), ["leader-kill 6/7", "1 violation"]);
+    assert!(
+        !text.contains("12.43"),
+        "a median over unlike faults is a time that never happened: {text}"
     );
-    let table: Vec<&&str> = lines.iter().filter(|line| line.contains("12.43")).collect();
-    assert_eq!(table.len(), 2, "{text}");
     assert!(
         text.contains("  1 liveness\n  1 error\n  1 inconclusive\n"),
         "{text}"
@@ -134,7 +129,7 @@ fn markdown_is_escaped() {
     let rows: Vec<&str> = text.lines().filter(|line| line.starts_with('|')).collect();
     assert_eq!(rows.len(), 4, "{text}");
     for row in rows {
-        assert_eq!(row.matches('|').count(), 8, "{row}");
+        assert_eq!(row.matches('|').count(), 4, "{row}");
     }
     assert!(text.contains(r"- lost\_writes: k7 \| \<lost\>"), "{text}");
     assert!(text.contains("\n    chaos run 'my file.yaml'\n"));

@@ -64,7 +64,7 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
     let mut lines = verdict::lines(&judged.verdict_view());
     let manifest = run.manifest.as_ref();
     lines.extend(match manifest.map(|manifest| manifest.kind) {
-        Some(RunKind::Chaos) => chaos_lines(run),
+        Some(RunKind::Chaos) => chaos_lines(judged),
         Some(RunKind::Load) | None => load_lines(run),
     });
     lines.extend(
@@ -159,17 +159,19 @@ fn worse_with_failures(traffic: &Traffic<'_>) -> Option<String> {
     (!worse.is_empty()).then(|| format!("  p99 including failures: {}", worse.join(", ")))
 }
 
-/// Notes, and a line each for the store of a store file, the load and the faults.
-fn chaos_lines(run: &Run) -> Vec<Line> {
+/// Notes, and a line each for a store with a file or with settings, the load and the faults.
+fn chaos_lines(judged: &JudgedRun<'_>) -> Vec<Line> {
+    let run = judged.run;
+    let has_settings = |manifest| record::Label::of(manifest).is_some_and(|label| !label.settings.is_empty());
     let mut lines = Vec::new();
     add_notes(&mut lines, view::notes_without_latencies(run), NOTES_MAX);
     let manifest = run
         .manifest
         .as_ref()
-        .filter(|manifest| view::has_store_file(&manifest.configuration));
+        .filter(|manifest| view::has_store_file(&manifest.configuration) || has_settings(manifest));
     let store = manifest.and_then(Manifest::store_with_lacks);
     lines.extend(store.map(|store| Line::from(format!("  store:  {store}"))));
-    let faults = faults_line(run);
+    let faults = faults_line(judged);
     lines.extend(Traffic::of(run).map(|traffic| {
         // With faults, their recovery times say more.
         let gap = traffic.longest_write_gap.filter(|_| faults.is_none());
@@ -198,8 +200,9 @@ fn load_line(traffic: &Traffic<'_>) -> String {
     text
 }
 
-/// How many faults took effect, and the slowest recovery.
-fn faults_line(run: &Run) -> Option<String> {
+/// How many faults took effect, and the highest cost.
+fn faults_line(judged: &JudgedRun<'_>) -> Option<String> {
+    let run = judged.run;
     let timeline = run.timeline.as_ref()?;
     let faults = &timeline.faults;
     if faults.is_empty() {
@@ -220,8 +223,18 @@ fn faults_line(run: &Run) -> Option<String> {
         Some(FaultWindow { label, .. }) => {
             format!("{text}; until the end of the load, no write that began after {label} succeeded")
         }
-        None => text + &slowest_recovery(run),
+        None => text + &highest_cost(judged).unwrap_or_else(|| slowest_recovery(run)),
     })
+}
+
+/// `None` for an older run, which has only its recovery times.
+fn highest_cost(judged: &JudgedRun<'_>) -> Option<String> {
+    let (fault, cost) = judged.costliest_fault()?;
+    Some(format!(
+        "; highest cost: {}, by {}",
+        view::cost::phrase(cost)?,
+        fault.label
+    ))
 }
 
 /// The longest time to a first write, and a longer one without any write, which may begin after that.

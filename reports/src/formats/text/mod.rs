@@ -138,7 +138,7 @@ impl JudgedRun<'_> {
                 .take(FACTS_MAX)
                 .map(Line::from),
         );
-        color.joined(&limited_summary(self.run, lines, &limits))
+        color.joined(&limited_summary(self, lines, &limits))
     }
 
     /// Like [`full_summary`].
@@ -159,7 +159,7 @@ impl JudgedRun<'_> {
             others: Vec::new(),
             ..self.verdict_view()
         };
-        color.joined(&limited_summary(self.run, verdict::lines(&verdict_view), &limits))
+        color.joined(&limited_summary(self, verdict::lines(&verdict_view), &limits))
     }
 
     /// Only the verdict, as summaries begin.
@@ -173,12 +173,14 @@ impl JudgedRun<'_> {
         if self.run.verdict.is_some() {
             document["anomalies"] = json!(self.anomalies);
         }
+        record::cost::add_to_json(&mut document["faults"], &self.costs);
         document
     }
 }
 
 /// Appends the rest of a summary, within `limits`, to `lines`, which hold the verdict.
-fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line> {
+fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line> {
+    let run = judged.run;
     lines.push(description(run).into());
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
     lines.extend(store.map(|store| Line::from(format!("  store: {store}"))));
@@ -213,7 +215,7 @@ fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line
         .lines
         .saturating_sub(lines.len() + usize::from(rerun.is_some()));
     limited(&mut lines, faults, room, "fault", |(n, fault)| {
-        fault_line(n + 1, fault)
+        fault_line(n + 1, fault, judged.costs.get(n))
     });
     lines.extend(rerun);
     lines
@@ -383,13 +385,14 @@ fn missed_reads(run: &Run) -> String {
     text.map_or_else(String::new, |text| format!("; {text}"))
 }
 
-fn fault_line(number: usize, fault: &FaultWindow) -> Line {
+fn fault_line(number: usize, fault: &FaultWindow, cost: Option<&record::cost::FaultCost>) -> Line {
     let (effect, tone, why) = match fault.doubt() {
         None => ("effective", Tone::Neutral, String::new()),
         Some(_) if fault.evidence.is_empty() => ("effect not measured", Tone::Neutral, String::new()),
         Some(why) => (NO_EFFECT, Tone::Warning, format!(" ({why})")),
     };
     let mut parts = vec![why];
+    parts.extend(cost.and_then(view::cost::phrase));
     let r = &fault.recovery;
     for (name, time) in [
         ("new leader", r.new_leader),

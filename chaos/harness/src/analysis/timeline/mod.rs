@@ -105,6 +105,21 @@ impl<'a> Timeline<'a> {
         timeline
     }
 
+    /// When the first fault began at which the manual allows the loss of this write.
+    pub(crate) fn first_allowed_loss(&self, write: Span<'_>) -> Option<Nanos> {
+        let final_read = Span {
+            node: None,
+            from: Nanos::MAX,
+            until: Nanos::MAX,
+            is_final: true,
+        };
+        let losing = self
+            .rollbacks
+            .iter()
+            .filter(|one| one.is_loss() && one.separates(write, final_read));
+        losing.map(|rollback| rollback.caused_at).min()
+    }
+
     /// Whether an answer of this node at this time is in doubt.
     pub(crate) fn is_suspect(&self, node: Option<&str>, time: Nanos) -> bool {
         self.suspects.iter().any(|suspect| suspect.covers(node, time))

@@ -19,6 +19,8 @@ pub(crate) struct Rollback<'a> {
     pub(crate) allowance: Allowance,
     /// The fault or the failover; `None` if the store needs none.
     pub(crate) cause: Option<String>,
+    /// When its fault began, or else the rollback itself.
+    pub(super) caused_at: Nanos,
     /// From when on clients can see the new state, and until when the old one.
     pub(crate) period: Period,
     /// The writes that were acknowledged before this time survive.
@@ -50,6 +52,7 @@ impl<'a> Rollback<'a> {
         Rollback {
             allowance,
             cause,
+            caused_at: from,
             period: Period { from, until },
             keeps_until: if allowance.allows.is_loss() { 0 } else { Nanos::MAX },
             doubt: None,
@@ -201,6 +204,7 @@ impl<'t, 'a> Finder<'t, 'a> {
             after.unwrap_or_default()
         );
         let mut rollback = Rollback {
+            caused_at: fault.map_or(new.from, |absence| absence.cause.begins()),
             is_undone: old.last_seen > new.until,
             old: earlier.iter().map(tenure).collect(),
             ..Rollback::new(allowance, Some(cause), from, until)

@@ -14,7 +14,7 @@ use super::super::{print_stdout, usage_error};
 use super::transactions::NO_TRANSACTIONS;
 use super::{CheckArgs, data_type, exit_code, format_verdict, json, times, write_export, write_report};
 use crate::verdict::folder::SavedRun;
-use crate::verdict::{CheckOptions, Judgement, finding_periods, limit_history};
+use crate::verdict::{CheckOptions, Judgement, fault_costs, finding_periods, limit_history};
 
 /// Has a run judged, whose reading began at `started`, and shows the verdict.
 pub(super) fn check(
@@ -95,5 +95,6 @@ fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> Stri
     let judged =
         JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
     let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
-    with_periods(judged, periods, folder).page(&Detail::read(folder, &run))
+    let costs = fault_costs(&saved.scenario, &mut saved.record, judgement);
+    with_periods(judged.with_costs(costs), periods, folder).page(&Detail::read(folder, &run))
 }

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 
 use hosts::place::Inventory;
 use hosts::yaml::show_problems;
-use reports::internal::Results;
+use reports::internal::{RESULTS_PAGE, Results, SideBySide};
 use reports::record::{
     DEFAULT_RUNS_ROOT, Outcome, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339, unix_time_ms,
 };
-use reports::{JudgedRun, with_causes};
+use reports::{JudgedRun, OutputFile, with_causes};
 use tokio::sync::watch;
 
 use self::runs::{Attempt, Runs};
@@ -296,10 +296,11 @@ impl<'a> Session<'a> {
     /// Prints the summary of all runs.
     fn finish(mut self) -> SessionResult {
         let (suite, results) = (self.collection.suite(), &self.arguments.results);
+        let runs = self.recorded_runs();
         let written = [
-            self.print_summary(),
+            self.print_summary(runs.as_ref()),
             results.finish_junit(Results::Suite(suite, &self.stores)),
-            self.append_summary(),
+            self.append_summary(runs.as_ref()),
         ];
         for result in written {
             self.report_failure(result);
@@ -322,7 +323,15 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn print_summary(&self) -> Result<(), Box<dyn Error>> {
+    /// The runs as their folders have them; `None` if no run has left one.
+    fn recorded_runs(&self) -> Option<SideBySide> {
+        let is_wanted =
+            matches!(self.layout, FolderLayout::Suite { .. }) || self.arguments.results.has_summary();
+        (is_wanted && !self.arguments.gallery)
+            .then(|| SideBySide::read(&[self.layout.root().to_owned()]).ok())?
+    }
+
+    fn print_summary(&self, runs: Option<&SideBySide>) -> Result<(), Box<dyn Error>> {
         let FolderLayout::Suite { root, .. } = &self.layout else {
             return Ok(());
         };
@@ -332,20 +341,30 @@ impl<'a> Session<'a> {
         let suite = self.collection.suite();
         let mut text = reports::suite::table(suite);
         if let [only] = &suite.scenarios[..] {
-            text += &reports::suite::faults(only);
+            text.extend(runs.map(SideBySide::costs_text));
+            text.extend(self.arguments.show.verbose.then(|| reports::suite::faults(only)));
         }
         text += &format!("index: {}\n", root.join(SUITE_FILE).display());
+        let page = root.join(RESULTS_PAGE);
+        let written = runs.map(|runs| OutputFile::write(&page, runs.page(Some(&page)).as_bytes()));
+        if let Some(Ok(())) = written {
+            text += &format!("page:  {}\n", page.display());
+        }
         print_stdout(if self.arguments.json {
             format!("{}\n", serde_json::to_string(suite)?)
         } else {
             text
         });
-        Ok(())
+        let written = written.transpose();
+        Ok(written
+            .map(drop)
+            .map_err(|error| format!("cannot write {}: {error}", page.display()))?)
     }
 
-    fn append_summary(&self) -> Result<(), Box<dyn Error>> {
-        let results = Results::Suite(self.collection.suite(), &self.stores);
-        Ok(self.arguments.results.append_summary(results)?)
+    fn append_summary(&self, runs: Option<&SideBySide>) -> Result<(), Box<dyn Error>> {
+        let files = &self.arguments.results;
+        files.append_summary(Results::Suite(self.collection.suite(), &self.stores))?;
+        Ok(runs.map_or(Ok(()), |runs| files.append_costs(runs))?)
     }
 }
 

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use edges::secrets::{mask_known, mask_settings};
 use record::answers::ANSWERS_FILE;
+use record::cost::FaultCost;
 use record::{
     HISTORY_FILE, MANIFEST_FILE, Manifest, OBSERVATIONS_FILE, Outcome, RecordError, RunFolder, TIMELINE_FILE,
     Timeline, Verdict,
@@ -124,6 +125,15 @@ pub(crate) fn write_record(
         let shown = mask_settings(record.settings_in_force.clone());
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
     }
+    let guarantees = scenario.guarantees(&record.settings_in_force);
+    let allowances = guarantees.allowances.iter();
+    manifest.configuration["cluster"]["store"]["promises"] = serde_json::json!(record::Promises {
+        holds: guarantees.guarantee.text.to_owned(),
+        source: guarantees.guarantee.source.to_owned(),
+        allows: allowances
+            .map(|allowance| allowance.manual.text.to_owned())
+            .collect(),
+    });
     manifest.partial = record.interrupted;
     manifest.duration = record.load.ended.saturating_sub(record.load.started);
     if let Some(load) = record.load_statistics() {
@@ -139,12 +149,11 @@ pub(crate) fn write_record(
     let mut timeline = Timeline {
         phases,
         faults: record.windows.clone(),
-        samples: std::mem::take(&mut record.samples),
+        samples: Vec::new(),
         final_reads_from: record.final_reads_from,
         halt: record.halt.clone(),
     };
-    folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
-    record.samples = std::mem::take(&mut timeline.samples);
+    write_timeline(scenario, folder, record, &mut timeline, &[])?;
     let facts = Facts {
         format: FORMAT,
         entries: entries(record)
@@ -155,6 +164,20 @@ pub(crate) fn write_record(
     };
     facts.write(folder, manifest)?;
     Ok(timeline)
+}
+
+/// Writes a timeline, which has no samples, with those of the record. The costs are known only after the verdict.
+pub(crate) fn write_timeline(
+    scenario: &Scenario,
+    folder: &RunFolder,
+    record: &mut RunRecord,
+    timeline: &mut Timeline,
+    costs: &[FaultCost],
+) -> Result<(), RecordError> {
+    std::mem::swap(&mut timeline.samples, &mut record.samples);
+    let written = folder.write_timeline_with(timeline, &record.effects(scenario), costs, &record.episodes);
+    std::mem::swap(&mut timeline.samples, &mut record.samples);
+    written
 }
 
 /// Masks the known secrets in what stores and client programs have answered. The whole file cannot be searched for them: a password may

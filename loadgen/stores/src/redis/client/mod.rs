@@ -7,11 +7,13 @@
 //! * There is no index and no term: they are 0 and absent.
 //! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
 //!   is unknown, because it is not taken back.
+//! * With `ask-sentinels`, an operation goes first to the primary that the Sentinels name (`discovery.rs`).
 //!
 //! `?db=N` selects a database. Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
 mod cluster;
 pub(super) mod connection;
+mod discovery;
 mod locks;
 pub mod resp;
 mod status;
@@ -19,6 +21,7 @@ mod transactions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use record::OutcomeKind;
 use storefile::StoreFile;
@@ -26,14 +29,16 @@ use storefile::StoreFile;
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::{
-    Launch, LockClient, LockOptions, Malformed, NodeStatus, Reply, Sharding, Target, TransactionClient,
-    TransactionOptions, value_text,
+    BoxFuture, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, Reply, Sharding, Target,
+    TransactionClient, TransactionOptions, value_text,
 };
 use crate::wire::{Codec, RpcStatus};
+use discovery::Discovery;
 use resp::{Resp, Value};
 
 /// The settings that belong to clients.
 const WAIT: &str = "wait";
+const ASK_SENTINELS: &str = "ask-sentinels";
 pub(super) const DB: &str = "db";
 
 /// The targets `redis://` and `valkey://`.
@@ -46,6 +51,9 @@ pub struct Redis {
     db: u32,
     /// Whether each operation follows `ASKING`.
     is_asking: bool,
+    asks_sentinels: bool,
+    /// Set if it asks them, once the cluster has its addresses.
+    discovery: Option<Arc<Discovery>>,
     /// All settings, for a local cluster.
     pub(crate) settings: BTreeMap<String, String>,
 }
@@ -68,6 +76,8 @@ impl Redis {
             wait: None,
             db: 0,
             is_asking: false,
+            asks_sentinels: false,
+            discovery: None,
             settings: BTreeMap::new(),
         }
     }
@@ -86,7 +96,37 @@ impl Target for Redis {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[WAIT, DB]
+        &[WAIT, DB, ASK_SENTINELS]
+    }
+
+    fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
+        // Only a cluster that was started here has a folder.
+        if !self.asks_sentinels || cluster.folder.is_none() {
+            return None;
+        }
+        Some(Arc::new(Redis {
+            discovery: Some(Arc::new(Discovery::new(cluster))),
+            ..self.clone()
+        }))
+    }
+
+    fn start_client(&self, _timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async {
+            match &self.discovery {
+                Some(discovery) => discovery.start(),
+                None if self.asks_sentinels => {
+                    return Err(format!(
+                        "`{ASK_SENTINELS}` needs the Sentinels that `chaos` starts; leave it out for a cluster that is running"
+                    ));
+                }
+                None => {}
+            }
+            Ok(())
+        })
+    }
+
+    fn named_leader(&self) -> Option<&str> {
+        self.discovery.as_ref()?.primary()
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
@@ -188,11 +228,18 @@ impl Redis {
             db.parse()
                 .map_err(|_| format!("`{db}` is no database: expected a number, as in redis://host:6379/2"))
         });
+        let asks_sentinels = match settings.get(ASK_SENTINELS).map(String::as_str) {
+            None | Some("no" | "false") => false,
+            Some("yes" | "true") => true,
+            Some(other) => return Err(format!("`{ASK_SENTINELS}={other}`: expected yes or no")),
+        };
         Ok(Redis {
             kind: self.kind,
             wait: wait.transpose()?,
             db: db?,
             is_asking: false,
+            asks_sentinels,
+            discovery: None,
             settings: settings.clone(),
         })
     }

@@ -1,0 +1,287 @@
+//! `chaos bench`: how fast each store is, and what each fault costs it.
+//!
+//! Each step is a `loadgen sweep` or a `chaos run` in a process of its own, so a store that fails takes no other with it. `bench.json` is
+//! rewritten after each, and the page is made from the run folders alone.
+
+mod arguments;
+mod plan;
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{ExitCode, Stdio};
+use std::time::Duration;
+
+use edges::signals::Signal;
+use nix::unistd::Pid;
+use record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, drawn_seed, unix_time_ms};
+use reports::OutputFile;
+use reports::internal::{BENCH_FILE, Bench, RESULTS_PAGE, SideBySide};
+use tokio::process::Command;
+use tokio::sync::watch;
+
+pub(super) use self::arguments::BenchArgs;
+use self::plan::Plan;
+use super::outputs::{folder_error, new_folder_error};
+use super::{print_stderr, print_stdout, usage_error};
+use crate::testbed::wait_for_interrupt;
+
+/// If this variable is set, the program is `loadgen`. A sweep thus needs no second file to be installed.
+pub(super) const AS_LOADGEN: &str = "WHITEWATER_AS_LOADGEN";
+
+/// One step of one target in one round.
+#[derive(Clone, Copy)]
+struct Turn {
+    round: u32,
+    step: usize,
+    column: usize,
+}
+
+struct Benchmark<'a> {
+    plan: Plan<'a>,
+    root: PathBuf,
+    record: Bench,
+}
+
+pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
+    super::start_logging();
+    let planned = Plan::new(arguments).and_then(|plan| Ok((record(arguments, &plan)?, plan)));
+    let (record, plan) = match planned {
+        Ok(planned) => planned,
+        Err(error) => return usage_error(error),
+    };
+    let measure = || {
+        let root = match &arguments.out {
+            Some(out) => out.clone(),
+            None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), "bench", unix_time_ms())?,
+        };
+        Benchmark { plan, root, record }.measure(arguments.rounds)
+    };
+    super::exit_code(measure())
+}
+
+/// A new record, or the one to go on with. Returns an error message.
+fn record(arguments: &BenchArgs, plan: &Plan<'_>) -> Result<Bench, String> {
+    let mut new = plan.record(arguments.seed.unwrap_or_else(drawn_seed));
+    let Some(out) = &arguments.out else { return Ok(new) };
+    if !out.join(BENCH_FILE).is_file() {
+        return new_folder_error(out).map_or(Ok(new), Err);
+    }
+    let earlier = Bench::read(out).map_err(|error| format!("error: {}", reports::with_causes(&error)))?;
+    let earlier = earlier.ok_or_else(|| format!("error: {BENCH_FILE} in {} is gone", out.display()))?;
+    let steps = |bench: &Bench| Vec::from_iter(bench.columns.iter().map(|column| column.steps.clone()));
+    if steps(&earlier) != steps(&new) || arguments.seed.is_some_and(|seed| seed != earlier.seed) {
+        return Err(format!(
+            "error: {} holds another benchmark. Name a new directory, or go on with its options: {}",
+            out.display(),
+            reports::shell_command(&earlier.command)
+        ));
+    }
+    new.seed = earlier.seed;
+    for (column, earlier) in new.columns.iter_mut().zip(earlier.columns) {
+        column.finished = earlier.finished;
+    }
+    folder_error(out).map_or(Ok(new), Err)
+}
+
+impl Benchmark<'_> {
+    fn measure(mut self, rounds: u32) -> Result<Outcome, Box<dyn Error>> {
+        let runtime = super::runtime()?;
+        let mut interrupt = runtime.block_on(async {
+            super::watch_for_interrupt_with("ending the measurement, and writing the page")
+        })?;
+        let written = fs::create_dir_all(&self.root).and_then(|()| self.plan.write_scenarios(&self.root));
+        written.map_err(|error| format!("cannot write to {}: {error}", self.root.display()))?;
+        self.record.write(&self.root)?;
+        let turns = self.turns_left(rounds);
+        print_stderr(&format!(
+            "{}: {} on {}, in about {}",
+            self.root.display(),
+            reports::count(turns.len(), "measurement"),
+            reports::count(self.plan.columns.len(), "store"),
+            self.time_for(&turns)
+        ));
+        for (number, turn) in turns.iter().enumerate() {
+            if *interrupt.borrow() || self.has_failed(*turn) {
+                continue;
+            }
+            let (step, target) = (
+                self.plan.steps[turn.step].name.clone(),
+                &self.record.columns[turn.column].target,
+            );
+            let (round, left) = (turn.round + 1, self.time_for(&turns[number..]));
+            print_stderr(&format!(
+                "[{}/{}] round {round}: {step} on {target}; about {left} left",
+                number + 1,
+                turns.len()
+            ));
+            let (result, directory) = (
+                runtime.block_on(self.take(*turn, &mut interrupt))?,
+                self.directory_of(*turn),
+            );
+            let column = &mut self.record.columns[turn.column];
+            match result {
+                _ if *interrupt.borrow() => {}
+                Ok(outcome) => drop(column.finished.insert(directory, outcome)),
+                Err(why) => {
+                    print_stderr(&format!("  not measured: {why}"));
+                    column.failures.insert(step, why);
+                }
+            }
+            self.record.write(&self.root)?;
+        }
+        let is_interrupted = *interrupt.borrow();
+        self.finish(is_interrupted)
+    }
+
+    /// Each round begins with the next target, so that a drift of the machine favours none.
+    fn turns_left(&self, rounds: u32) -> Vec<Turn> {
+        let (steps, columns) = (self.plan.steps.len(), self.plan.columns.len());
+        let turns = (0..rounds).flat_map(|round| {
+            (0..steps * columns).map(move |at| Turn {
+                round,
+                step: at / columns,
+                column: (at + round as usize) % columns,
+            })
+        });
+        turns
+            .filter(|turn| {
+                !self.record.columns[turn.column]
+                    .finished
+                    .contains_key(&self.directory_of(*turn))
+            })
+            .collect()
+    }
+
+    /// A step that has failed is not tried in later rounds.
+    fn has_failed(&self, turn: Turn) -> bool {
+        self.record.columns[turn.column]
+            .failures
+            .contains_key(&self.plan.steps[turn.step].name)
+    }
+
+    fn time_for(&self, turns: &[Turn]) -> String {
+        let lengths = turns
+            .iter()
+            .filter(|turn| !self.has_failed(**turn))
+            .map(|turn| self.plan.steps[turn.step].length);
+        format!("{} min", lengths.sum::<Duration>().as_secs().div_ceil(60))
+    }
+
+    /// The directory of a turn within that of its column.
+    fn directory_of(&self, turn: Turn) -> String {
+        format!("{}/{}", self.plan.steps[turn.step].name, turn.round + 1)
+    }
+
+    /// Runs the command of a turn. The inner error says why it has measured nothing.
+    async fn take(
+        &self,
+        turn: Turn,
+        interrupt: &mut watch::Receiver<bool>,
+    ) -> Result<Result<Outcome, String>, String> {
+        let (step, column) = (&self.plan.steps[turn.step], &self.plan.columns[turn.column]);
+        let out = self
+            .root
+            .join(&self.record.columns[turn.column].folder)
+            .join(self.directory_of(turn));
+        let log = out.with_extension("log");
+        let mut command = Command::new(super::executable());
+        command.args(self.plan.command(step, column, &self.root));
+        command
+            .arg(format!(
+                "--seed={}",
+                self.record.seed.wrapping_add(turn.round.into())
+            ))
+            .arg("--out")
+            .arg(&out);
+        command
+            .envs(step.is_sweep().then_some((AS_LOADGEN, "1")))
+            .envs(column.search_path.iter().map(|path| ("PATH", path)));
+        // In a group of its own, it gets one signal from here, and none from the terminal: a second one would skip its cleanup.
+        command
+            .env_remove("GITHUB_STEP_SUMMARY")
+            .stdin(Stdio::null())
+            .process_group(0);
+        let ran = async {
+            if out.exists() {
+                fs::remove_dir_all(&out)?;
+            }
+            fs::create_dir_all(out.parent().unwrap_or(&out))?;
+            let output = File::create(&log)?;
+            let mut child = command.stdout(output.try_clone()?).stderr(output).spawn()?;
+            tokio::select! {
+                status = child.wait() => return status,
+                () = wait_for_interrupt(interrupt) => {}
+            }
+            if let Some(pid) = child.id() {
+                nix::sys::signal::kill(Pid::from_raw(pid as i32), Signal::SIGTERM)
+                    .map_err(io::Error::from)?;
+            }
+            child.wait().await
+        };
+        let status = ran
+            .await
+            .map_err(|error| format!("cannot measure in {}: {error}", out.display()))?;
+        let verdict = RunFolder::open(&out)
+            .ok()
+            .and_then(|run| run.read_verdict().ok()?);
+        Ok(match verdict {
+            Some(verdict) if verdict.outcome != Outcome::Error => Ok(verdict.outcome),
+            Some(verdict) => Err(verdict.reason.lines().next().unwrap_or_default().to_owned()),
+            None if status.success() => Ok(Outcome::Pass),
+            None => Err(first_error(&log)
+                .unwrap_or_else(|| format!("its command ended with {status}; see {}", log.display()))),
+        })
+    }
+
+    /// Writes and prints the results.
+    fn finish(&self, is_interrupted: bool) -> Result<Outcome, Box<dyn Error>> {
+        let results = SideBySide::read(std::slice::from_ref(&self.root))?;
+        let page = self.root.join(RESULTS_PAGE);
+        for (extension, text) in [
+            ("html", results.page(Some(&page))),
+            ("md", results.markdown()),
+            ("csv", results.csv()),
+        ] {
+            let path = page.with_extension(extension);
+            OutputFile::write(&path, text.as_bytes()).map_err(record::io_error("write", &path))?;
+        }
+        print_stdout(format!(
+            "{}page: {}, and beside it results.md and results.csv\n",
+            results.text(),
+            page.display()
+        ));
+        reports::internal::append_markdown(None, |_| results.markdown())?;
+        let columns = &self.record.columns;
+        let has_failures = columns.iter().any(|column| !column.failures.is_empty());
+        if is_interrupted || has_failures {
+            print_stderr(&format!(
+                "to measure the rest, repeat the command with --out {}",
+                self.root.display()
+            ));
+        }
+        let outcomes = columns
+            .iter()
+            .flat_map(|column| column.finished.values().copied());
+        let own = [
+            has_failures.then_some(Outcome::Error),
+            is_interrupted.then_some(Outcome::Interrupted),
+        ];
+        Ok(outcomes
+            .chain(own.into_iter().flatten())
+            .max()
+            .unwrap_or(Outcome::Pass))
+    }
+}
+
+/// The first error that a command has printed, to be quoted.
+fn first_error(log: &Path) -> Option<String> {
+    let text = reports::text_file::read(log).ok()?;
+    text.lines()
+        .find_map(|line| {
+            line.split_once(": ")
+                .filter(|(kind, _)| *kind == "error" || kind.starts_with("error["))
+        })
+        .map(|(_, message)| message.to_owned())
+}

@@ -1,0 +1,391 @@
+//! What a benchmark measures: a sweep and some scenarios, each as a command for every target.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use edges::secrets::mask_settings;
+use hosts::place::Inventory;
+use record::format::{count, rate};
+use reports::internal::{Bench, BenchColumn};
+
+use super::super::selection::{Conditions, select_scenarios};
+use super::arguments::{BenchArgs, Target};
+use crate::scenario::{Scale, Span};
+use crate::store::{Capability, Settings};
+
+/// The name of the step that measures latency against throughput.
+const SWEEP: &str = "sweep";
+/// The directory of the usual scenarios, within that of the benchmark.
+const SCENARIOS: &str = "scenarios";
+const WARM_UP: Duration = Duration::from_secs(1);
+/// The usual time to start and stop a cluster, and to judge its run.
+const OVERHEAD: Duration = Duration::from_secs(6);
+/// The load before and after a usual fault. The latter shows what the return of a node costs.
+const BEFORE_FAULT: Duration = Duration::from_secs(3);
+const AFTER_FAULT: Duration = Duration::from_secs(10);
+/// A follower is down for this long, since no failover has to be awaited.
+const FOLLOWER_DOWN: Duration = Duration::from_secs(4);
+
+/// The steps of each round, and the targets that take turns at each.
+pub(super) struct Plan<'a> {
+    arguments: &'a BenchArgs,
+    pub(super) steps: Vec<Step>,
+    pub(super) columns: Vec<Column<'a>>,
+}
+
+/// One measurement.
+pub(super) struct Step {
+    /// Also the name of its directories.
+    pub(super) name: String,
+    pub(super) length: Duration,
+    work: Work,
+}
+
+enum Work {
+    Sweep,
+    Usual(UsualFault),
+    /// The argument that selects a scenario.
+    Given(String),
+}
+
+/// One of the faults that a benchmark has without `--scenario`.
+struct UsualFault {
+    /// The beginning of its step in a scenario, up to the target.
+    step: &'static str,
+    /// Its target, and the node that takes its place in a store without a leader.
+    role: &'static str,
+    stand_in: &'static str,
+    /// What happens to the target, in the name of its row.
+    verb: &'static str,
+    length: Duration,
+}
+
+pub(super) struct Column<'a> {
+    target: &'a Target,
+    has_leader: bool,
+    /// The user's settings, and the maker's timeouts.
+    settings: Settings,
+    /// The `PATH` of its commands, if that differs from ours.
+    pub(super) search_path: Option<OsString>,
+}
+
+impl Step {
+    pub(super) fn is_sweep(&self) -> bool {
+        matches!(self.work, Work::Sweep)
+    }
+
+    fn usual(fault: UsualFault) -> Step {
+        Step {
+            name: format!("{}-{}", fault.role, fault.verb.replace(' ', "-")),
+            length: fault.run_length() + OVERHEAD,
+            work: Work::Usual(fault),
+        }
+    }
+}
+
+impl UsualFault {
+    fn run_length(&self) -> Duration {
+        BEFORE_FAULT + self.length + AFTER_FAULT
+    }
+
+    /// A scenario with only this fault, whose load is the same for every store.
+    fn scenario(&self, name: &str, has_leader: bool) -> String {
+        format!(
+            "name: {name}\nabout: One fault of a benchmark.\nduration: {}\n\
+             # Every write has a key of its own, so that the final reads find each one that is lost.\n\
+             workload: {{ mix: {{ put: 1, get: 1 }}, fresh_keys: 100%, clients: 256, rate: 200/s, value_size: 256, watches: 0, scans: 0, sessions: 0 }}\n\
+             faults:\n  - {} target: {}, at: {}, for: {} }}\n\
+             # The outage is what is measured, so no deadline judges it.\n\
+             checks: {{ recovers_within: false, converges: 60s }}\n",
+            Span(self.run_length()),
+            self.step,
+            if has_leader { self.role } else { self.stand_in },
+            Span(BEFORE_FAULT),
+            Span(self.length),
+        )
+    }
+}
+
+impl<'a> Plan<'a> {
+    /// Returns an error message for what the user has to correct. A store that is not installed is none.
+    pub(super) fn new(arguments: &'a BenchArgs) -> Result<Plan<'a>, String> {
+        if let Some(file) = &arguments.on {
+            Inventory::load(file).map_err(|error| error.to_string())?;
+        }
+        if let Some(file) = &arguments.ycsb {
+            reports::text_file::read(file)
+                .map_err(|error| format!("error: cannot read {}: {error}", file.display()))?;
+        }
+        let columns = arguments
+            .targets
+            .0
+            .iter()
+            .map(|target| Column::new(target, arguments.on.is_some()));
+        let columns = columns.collect::<Result<Vec<_>, _>>()?;
+        let mut steps = Vec::from_iter(arguments.on.is_none().then(|| Step {
+            name: SWEEP.to_owned(),
+            length: (arguments.probe_length + WARM_UP) * arguments.rates.len() as u32 + OVERHEAD,
+            work: Work::Sweep,
+        }));
+        steps.extend(scenarios(arguments)?);
+        Ok(Plan {
+            arguments,
+            steps,
+            columns,
+        })
+    }
+
+    /// The record before the first step.
+    pub(super) fn record(&self, seed: u64) -> Bench {
+        let column = |(number, column): (usize, &Column<'_>)| {
+            let (target, settings) = (
+                column.target.store.to_string(),
+                mask_settings(column.settings.clone()),
+            );
+            let name = Path::new(&target)
+                .file_stem()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned();
+            let steps = self.steps.iter().map(|step| {
+                let mut words = self.words(step, column, &settings, Path::new(""));
+                words.extend(
+                    column
+                        .target
+                        .programs
+                        .iter()
+                        .map(|directory| format!("PATH={}", directory.display())),
+                );
+                words.push(format!("{:?}", step.length));
+                (step.name.clone(), words)
+            });
+            BenchColumn {
+                folder: format!("{}-{name}", number + 1),
+                target,
+                has_leader: column.has_leader,
+                steps: steps.collect(),
+                finished: BTreeMap::new(),
+                failures: BTreeMap::new(),
+            }
+        };
+        let row = |step: &Step| match &step.work {
+            Work::Usual(fault) => Some((
+                step.name.clone(),
+                format!("{} {} for {}", fault.role, fault.verb, Span(fault.length)),
+            )),
+            Work::Sweep | Work::Given(_) => None,
+        };
+        Bench {
+            schema: record::SCHEMA_VERSION,
+            command: reports::command_line(),
+            seed,
+            method: self.method(),
+            rows: self.steps.iter().filter_map(row).collect(),
+            columns: self.columns.iter().enumerate().map(column).collect(),
+        }
+    }
+
+    /// Writes the usual scenarios, so that the command of each run repeats it.
+    pub(super) fn write_scenarios(&self, root: &Path) -> std::io::Result<()> {
+        for (step, column) in self
+            .steps
+            .iter()
+            .flat_map(|step| self.columns.iter().map(move |column| (step, column)))
+        {
+            if let Work::Usual(fault) = &step.work {
+                std::fs::create_dir_all(root.join(SCENARIOS))?;
+                let text = fault.scenario(&step.name, column.has_leader);
+                reports::OutputFile::write(&scenario_file(root, step, column), text.as_bytes())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The arguments of `loadgen` or `chaos` for a step, without seed and directory.
+    pub(super) fn command(&self, step: &Step, column: &Column<'_>, root: &Path) -> Vec<String> {
+        self.words(step, column, &column.settings, root)
+    }
+
+    fn words(&self, step: &Step, column: &Column<'_>, settings: &Settings, root: &Path) -> Vec<String> {
+        let target = column.target;
+        let (arguments, store) = (self.arguments, target.store.to_string());
+        let file = |flag: &str, path: &Option<PathBuf>| {
+            path.as_ref().map(|path| format!("--{flag}={}", path.display()))
+        };
+        let scenario = match &step.work {
+            Work::Usual(_) => scenario_file(root, step, column).display().to_string(),
+            Work::Given(argument) => argument.clone(),
+            Work::Sweep => {
+                let settings = settings
+                    .iter()
+                    .map(|(name, value)| format!("{name}={}", value.replace('%', "%25").replace('&', "%26")));
+                let query =
+                    Vec::from_iter(settings.chain(arguments.nodes.map(|nodes| format!("nodes={nodes}"))))
+                        .join("&");
+                let scheme = if target.store.has_user_file() { "" } else { "://" };
+                let mut words = vec![
+                    SWEEP.to_owned(),
+                    "--target".to_owned(),
+                    format!(
+                        "{store}{scheme}{}{query}",
+                        if query.is_empty() { "" } else { "?" }
+                    ),
+                    format!(
+                        "--rates={}",
+                        Vec::from_iter(arguments.rates.iter().map(f64::to_string)).join(",")
+                    ),
+                    format!("--duration={}", Span(arguments.probe_length)),
+                    format!("--warmup={}", Span(WARM_UP)),
+                    "--repeat=1".to_owned(),
+                ];
+                words.push(file("ycsb", &arguments.ycsb).unwrap_or_else(|| "--mix=put=1,get=1".to_owned()));
+                return words;
+            }
+        };
+        // After a violation, only the final reads can count the lost writes.
+        let mut words = vec![
+            "run".to_owned(),
+            scenario,
+            format!("--target={store}"),
+            "--keep-going".to_owned(),
+        ];
+        words.extend(
+            settings
+                .iter()
+                .flat_map(|(name, value)| ["--with".to_owned(), format!("{name}={value}")]),
+        );
+        words.extend(arguments.nodes.map(|nodes| format!("--nodes={nodes}")));
+        words.extend(file("on", &arguments.on));
+        words
+    }
+
+    fn method(&self) -> Vec<String> {
+        let arguments = self.arguments;
+        let mut method = vec![format!(
+            "The stores took turns in {}. Each measurement had a new cluster, and nothing ran beside it.",
+            count(arguments.rounds, "round")
+        )];
+        method.push(if arguments.on.is_some() {
+            "Throughput was not measured, since a sweep starts its nodes on the machine of the load.".to_owned()
+        } else {
+            let workload = arguments.ycsb.as_ref().map(|file| format!("the YCSB workload {}", file.display()));
+            format!(
+                "Throughput: `loadgen sweep` offered {} for {} each, in an open loop and without proxies, with {}. Latency counts from \
+                 the planned start of an operation. The load and all nodes shared one machine.",
+                Vec::from_iter(arguments.rates.iter().map(|one| rate(*one))).join(", "),
+                Span(arguments.probe_length),
+                workload.as_deref().unwrap_or("equal shares of writes and reads"),
+            )
+        });
+        method.extend(arguments.scenarios.is_empty().then(|| {
+            "Faults: each had a run of its own, at 200 operations a second. Half were writes, each to a key of its own, and all of these \
+             were read back in the end. An isolated leader could still be reached by the clients."
+                .to_owned()
+        }));
+        method.push("Each store had its maker's timeouts, unless its settings name others.".to_owned());
+        method.push(
+            "The clients are Whitewater's own, and find the leader as the usual drivers do. If every node accepts writes, they ask the nodes \
+             in turn, and skip one that does not answer. Otherwise they stay with a node until it refuses them or does not answer. Those \
+             of Redis and Valkey follow the primary that the Sentinels name. An operation times out after 1 s, unless a scenario has \
+             another timeout."
+                .to_owned(),
+        );
+        method
+    }
+}
+
+fn scenario_file(root: &Path, step: &Step, column: &Column<'_>) -> PathBuf {
+    let variant = if column.has_leader { "" } else { "-by-name" };
+    root.join(SCENARIOS).join(format!("{}{variant}.yaml", step.name))
+}
+
+fn scenarios(arguments: &BenchArgs) -> Result<Vec<Step>, String> {
+    if arguments.scenarios.is_empty() {
+        let of_leader = |step, verb| UsualFault {
+            step,
+            role: "leader",
+            stand_in: "n1",
+            verb,
+            length: arguments.fault_length,
+        };
+        let faults = [
+            of_leader("kill: {", "killed"),
+            of_leader("partition: { shape: isolate, mode: drop,", "cut off"),
+            UsualFault {
+                role: "follower",
+                stand_in: "n2",
+                length: arguments.fault_length.min(FOLLOWER_DOWN),
+                ..of_leader("kill: {", "killed")
+            },
+        ];
+        // A single node has neither links nor followers.
+        let possible = if arguments.nodes == Some(1) {
+            1
+        } else {
+            faults.len()
+        };
+        return Ok(faults.into_iter().take(possible).map(Step::usual).collect());
+    }
+    let scale = Scale {
+        nodes: arguments.nodes,
+        ..Scale::default()
+    };
+    let (selected, errors) = select_scenarios(
+        &arguments.scenarios,
+        &Conditions {
+            scale,
+            ..Conditions::default()
+        },
+    );
+    if !errors.is_empty() {
+        return Err(errors.join("\n"));
+    }
+    let steps = selected.into_iter().map(|selected| Step {
+        name: if selected.label == SWEEP {
+            format!("{SWEEP}-scenario")
+        } else {
+            selected.label
+        },
+        length: selected.scenario.duration.0 + OVERHEAD,
+        work: Work::Given(selected.source.to_string()),
+    });
+    Ok(steps.collect())
+}
+
+impl<'a> Column<'a> {
+    fn new(target: &'a Target, is_elsewhere: bool) -> Result<Column<'a>, String> {
+        let store = target
+            .store
+            .resolved(Path::new(""))
+            .map_err(|error| format!("error: {error}"))?;
+        let mut settings = store
+            .file()
+            .map(|file| file.restored_defaults())
+            .unwrap_or_default();
+        settings.extend(target.with.iter().cloned());
+        if let Some(problem) = store.settings_error(&settings) {
+            return Err(format!("error: --target {}: {problem}", target.store));
+        }
+        let search_path = target.programs.as_ref().map(|directory| {
+            let refuse = |why: &str| format!("error: --programs {}: {why}", directory.display());
+            if is_elsewhere || store.file().is_none() {
+                return Err(refuse(
+                    "that has no effect with --on, or on the reference store; leave it out",
+                ));
+            }
+            let first = std::path::absolute(directory).ok().filter(|path| path.is_dir());
+            let first = first.ok_or_else(|| refuse("there is no such directory"))?;
+            let rest = std::env::var_os("PATH").unwrap_or_default();
+            let all = [first].into_iter().chain(std::env::split_paths(&rest));
+            std::env::join_paths(all).map_err(|error| refuse(&error.to_string()))
+        });
+        Ok(Column {
+            target,
+            has_leader: store.offers(Capability::Leader),
+            settings,
+            search_path: search_path.transpose()?,
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! `chaos bench` on a store with a planted outage and planted losses.
+
+use std::fs;
+
+use crate::runs::{Scratch, chaos, printed};
+
+const STORE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/cluster/own_store/forgetful.yaml"
+);
+/// The timeout outlasts the pause, so every write that the store drops is acknowledged.
+const SCENARIO: &str = "name: paused\nduration: 6s\n\
+    workload: { mix: { put: 1, get: 1 }, fresh_keys: 100%, rate: 100/s, timeout: 30s }\n\
+    faults: [pause: { target: n1, at: 2s, for: 1500ms }]\nchecks: { recovers_within: false }\n";
+
+#[test]
+fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
+    let scratch = Scratch::new();
+    let (scenario, out) = (scratch.write(SCENARIO), scratch.out().display().to_string());
+    let bench = |rounds: &str, more: &[&str], code| {
+        let mut command = chaos(&[
+            "bench",
+            "--scenario",
+            &scenario,
+            "--nodes=1",
+            "--rounds",
+            rounds,
+            "--out",
+            &out,
+        ]);
+        command.args([
+            "--rates=100",
+            "--probe-length=1s",
+            "--target",
+            STORE,
+            "--with",
+            "loses=25",
+        ]);
+        command.args(["--target", STORE, "--with", "python=no-such-program"]);
+        printed(&command.args(more).output().unwrap(), code)
+    };
+    let said = bench("1", &[], 1);
+    assert!(
+        said.contains("4 measurements on 2 stores, in about 1 min"),
+        "{said}"
+    );
+    let read = |name| fs::read_to_string(scratch.out().join(name)).unwrap();
+    let csv = read("results.csv");
+    let median = |measure: &str| {
+        let (_, rest) = csv
+            .split_once(&format!("for 1500ms,{measure},"))
+            .unwrap_or_else(|| panic!("{csv}"));
+        rest.split(',').nth(1).unwrap().parse::<f64>().unwrap()
+    };
+    assert_eq!(median("lost_writes"), 25.0);
+    assert!(median("time_without_write") >= 1.4e9, "{csv}");
+    let page = read("results.html");
+    for part in [
+        "loses=25",
+        "no-such-program",
+        "href=\"./1-forgetful/paused/1/report.html\"",
+    ] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert!(read("results.md").contains("| 25 |"));
+    assert!(scratch.out().join("1-forgetful/sweep/1/results.html").is_file());
+
+    // Only the missing store is left.
+    assert!(bench("1", &[], 1).contains("2 measurements on 2 stores"));
+    assert!(bench("1", &["--with", "loses=1"], 2).contains("holds another benchmark"));
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn a_benchmark_refuses_bad_input_before_it_starts() {
+    let scratch = Scratch::new();
+    for (arguments, words) in [
+        (
+            &["--with", "a=1", "--target", "etcd", "--target", "nats"][..],
+            "belongs to the --target before it",
+        ),
+        (&["--target", STORE, "--with", "lose=1"], "did you mean `loses`?"),
+        (
+            &["--target", "etcd", "--programs", "nowhere"],
+            "no such directory",
+        ),
+        (&["--scenario", "leader-kil"], "did you mean `leader-kill`?"),
+    ] {
+        let mut command = chaos(&["bench", "--out", &scratch.out().display().to_string()]);
+        let said = printed(&command.args(arguments).output().unwrap(), 2);
+        assert!(said.contains(words) && !scratch.out().exists(), "{said}");
+    }
+}

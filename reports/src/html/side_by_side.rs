@@ -1,0 +1,239 @@
+//! The page of a benchmark, a sweep or a suite: a column for each store.
+
+use std::path::Path;
+
+use maud::{Markup, html};
+use record::format;
+
+use super::chart::{
+    self,
+    Column::{Number, Text},
+};
+use super::{fold, notes, shell, tables, throughput_curves, tone_class};
+use crate::side_by_side::{
+    Column, Estimate, FaultRow, Figures, INTERVALS, Measured, SideBySide, answers, offered,
+};
+use crate::view::Tone;
+use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES, WITHOUT_WRITE};
+use crate::view::logs::way_from;
+
+/// More faults are only in CSV.
+const FAULT_ROWS_MAX: usize = 200;
+
+/// Makes the links of a page at this path; without a path there are none.
+#[derive(Clone, Copy)]
+pub(super) struct RunLinks<'a>(pub(super) Option<&'a Path>);
+
+impl RunLinks<'_> {
+    pub(super) fn to(self, run: &Measured) -> Option<String> {
+        Some(format::relative_url(&way_from(self.0?, &run.page())?))
+    }
+
+    fn around(self, run: &Measured, title: &str, content: &Markup) -> Markup {
+        html! { @if let Some(url) = self.to(run) { a href=(url) title=(title) { (content) } } @else { span title=(title) { (content) } } }
+    }
+
+    /// A value that leads to its run, and its interval.
+    fn figure(self, estimate: Option<Estimate<'_>>, what: &str) -> Markup {
+        html! {
+            @if let Some(one) = estimate {
+                (self.around(one.run, &one.basis(), &html! { strong { (one.value()) } })) " " (what)
+                @if let Some(interval) = one.interval() { " " span.muted.nowrap { "(" (interval) ")" } }
+            } @else { span.muted { "– " (what) } }
+        }
+    }
+}
+
+impl SideBySide {
+    /// The page, for a file at this path. Without a path, it has no links.
+    pub fn page(&self, path: Option<&Path>) -> String {
+        page(self, path)
+    }
+}
+
+fn page(all: &SideBySide, path: Option<&Path>) -> String {
+    let (figures, links) = (Figures::of(all), RunLinks(path));
+    let (answers, notes) = (answers(&figures), figures.notes());
+    let body = html! {
+        header.compact { h1 { (all.title()) } }
+        @if !answers.is_empty() {
+            section.answers aria-label="Answers" {
+                @for (question, lines) in &answers { div { h2 { (question) } ul { @for line in lines { li { (line) } } } } }
+            }
+        }
+        section.overview {
+            (matrix(&figures, links))
+            (throughput_curves::figure(&figures, links).unwrap_or_default())
+        }
+        p.muted { (INTERVALS) " A figure leads to its run. " @if !figures.faults.is_empty() { (LEGEND) } }
+        (notes::section("Notes", &notes::unnamed(&notes)))
+        (costs(&figures, links))
+        (speeds(&figures, links))
+        (method(all))
+    };
+    shell::page(&all.title(), &body, "")
+}
+
+/// What each store promises, whether that held, and the two numbers of each fault.
+fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+    let columns = figures.columns;
+    let headings = Vec::from_iter(
+        [Text("")]
+            .into_iter()
+            .chain(columns.iter().map(|column| Text(&column.name))),
+    );
+    let has_verdicts = columns
+        .iter()
+        .any(|column| !column.verdicts().is_empty() || !column.failures.is_empty());
+    let rows = html! {
+        @if has_verdicts {
+            tr { th scope="row" { "promises" } @for column in columns { td.promise { (promises(column)) } } }
+            tr { th scope="row" { "did that hold?" } @for column in columns { td { (verdicts(column, links)) } } }
+        }
+        @if figures.speeds.iter().any(|speed| speed.peak.is_some()) {
+            tr { th scope="row" { "highest throughput" } @for speed in &figures.speeds { td { (links.figure(speed.peak, "")) } } }
+        }
+        @for row in figures.faults.iter().take(FAULT_ROWS_MAX) { (fault_row(figures, row, links)) }
+        @if columns.iter().any(|column| !column.label.settings.is_empty()) {
+            tr {
+                th scope="row" { "settings other than the defaults" }
+                @for column in columns {
+                    td.promise { @if column.label.settings.is_empty() { "none" } @else { (column.label.settings.join(", ")) } }
+                }
+            }
+        }
+    };
+    html! {
+        (chart::table("stores", &headings, &rows))
+        @if figures.faults.len() > FAULT_ROWS_MAX {
+            p.muted { "The CSV has " (format::count(figures.faults.len() - FAULT_ROWS_MAX, "more fault")) "." }
+        }
+    }
+}
+
+fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> Markup {
+    html! {
+        tr {
+            th scope="row" { (figures.name_of(row)) }
+            @for cell in &row.cells {
+                td.loses[cell[LOST_WRITES].is_some_and(|lost| lost.high > 0.0)] {
+                    @for number in [WITHOUT_WRITE, LOST_WRITES] { div { (links.figure(cell[number], MEASURES[number].heading)) } }
+                }
+            }
+        }
+    }
+}
+
+fn promises(column: &Column) -> Markup {
+    html! {
+        @if let Some(promises) = column.promises() {
+            (promises.holds)
+            @if format::is_link(&promises.source) { " (" a href=(promises.source) rel="noreferrer" { "manual" } ")" }
+            @if !promises.allows.is_empty() {
+                details { summary { (format::count(promises.allows.len(), "exception")) } ul { @for one in &promises.allows { li { (one) } } } }
+            }
+        } @else { "–" }
+    }
+}
+
+fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
+    let verdicts = column.verdicts();
+    // The passes matter only if there is nothing else.
+    let shown = verdicts
+        .iter()
+        .filter(|(tone, ..)| *tone != Tone::Good || verdicts.len() == 1);
+    html! {
+        @for (tone, text, run) in shown {
+            @let (icon, answer) = match tone {
+                Tone::Good => ("✓", "yes"),
+                Tone::Allowed => ("!", "with an exception"),
+                Tone::Bad => ("✗", "no"),
+                Tone::Warning | Tone::Neutral => ("?", "unknown"),
+            };
+            @let reason = run.verdict.as_ref().map_or("", |(.., reason)| reason);
+            div { (tables::badge(tone_class(*tone), icon, answer)) " " (links.around(run, reason, &html! { span.small { (text) } })) }
+        }
+        @if !column.failures.is_empty() { div { (tables::badge("warning", "?", "incomplete")) " " span.small { "see below" } } }
+    }
+}
+
+/// All measures of each fault.
+pub(super) fn costs(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+    let measures = MEASURES.iter().map(|measure| Text(measure.heading));
+    let headings = Vec::from_iter([Text("fault"), Text("store")].into_iter().chain(measures));
+    html! {
+        @if !figures.faults.is_empty() {
+            section #costs {
+                h2 { "What each fault cost" }
+                (chart::table("data", &headings, &html! {
+                    @for row in figures.faults.iter().take(FAULT_ROWS_MAX) {
+                        @for (column, cell) in figures.columns.iter().zip(&row.cells) {
+                            tr {
+                                td.text { (figures.name_of(row)) } td.text { (column.name) }
+                                @for estimate in cell { td { (links.figure(*estimate, "")) } }
+                            }
+                        }
+                    }
+                }))
+            }
+        }
+    }
+}
+
+fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
+    let headings = [
+        Text("store"),
+        Number("offered"),
+        Text("throughput"),
+        Text("p50"),
+        Text("p99"),
+    ];
+    let rows = html! {
+        @for (column, speed) in figures.columns.iter().zip(&figures.speeds) {
+            @for point in &speed.points {
+                tr {
+                    td.text { (column.name) } td.number { (offered(point.offered)) } td { (links.figure(Some(point.throughput), "")) }
+                    td { @if point.has_kept_up { (links.figure(point.p50, "")) } @else { "fell behind" } }
+                    td { (links.figure(point.p99, "")) }
+                }
+            }
+        }
+    };
+    html! { @if !rows.0.is_empty() { section #rates { h2 { "Latency at each rate" } (chart::table("data", &headings, &rows)) } } }
+}
+
+fn method(all: &SideBySide) -> Markup {
+    let runs = all.columns.iter().flat_map(|column| &column.runs);
+    let machine = runs
+        .filter_map(|run| run.conditions.manifest.as_ref())
+        .next_back()
+        .map(|manifest| {
+            let machine = &manifest.machine;
+            let facts = [
+                machine.cpu.clone(),
+                machine.cores.map(|cores| format::count(cores, "core")),
+                machine.memory_bytes.map(format::bytes),
+                machine.os.clone(),
+                machine
+                    .fsync_p50
+                    .map(|median| format!("median fdatasync {}", format::duration(median))),
+            ];
+            let nodes = if machine.hosts.is_empty() {
+                ""
+            } else {
+                " The nodes ran on other hosts, which each run names."
+            };
+            format!(
+                "The machine: {}.{nodes}",
+                Vec::from_iter(facts.into_iter().flatten()).join(", ")
+            )
+        });
+    let command = html! { pre.command { code { (format::command(&all.command)) } } };
+    html! {
+        section #method {
+            h2 { "Method" }
+            ul { @for sentence in all.method.iter().chain(&machine) { li { (sentence) } } }
+            @if !all.command.is_empty() { (fold::section("command", "Command", "", &command)) }
+        }
+    }
+}

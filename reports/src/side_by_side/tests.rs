@@ -1,0 +1,281 @@
+#![allow(clippy::unwrap_used)]
+
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng, SeedableRng};
+use record::cost::FaultCost;
+use record::{
+    Counts, FaultWindow, Load, LoadPhase, LoadVerdict, Machine, Manifest, Outcome, Recovery, RunKind,
+    Timeline, Verdict, evidence_of,
+};
+use serde_json::json;
+
+use super::*;
+use crate::JudgedRun;
+
+const MS: u64 = 1_000_000;
+
+fn manifest(kind: RunKind, store: &str, settings: &[&str]) -> Manifest {
+    Manifest {
+        schema: 1,
+        kind,
+        name: "trial".into(),
+        about: String::new(),
+        started_at: String::new(),
+        duration: 1000 * MS,
+        seed: 1,
+        command: Vec::new(),
+        tool_version: "0.3.0".into(),
+        commit: None,
+        binary_sha256: None,
+        machine: Machine::default(),
+        nodes: Vec::new(),
+        configuration: json!({ "cluster": { "target": store, "store": { "name": store, "settings": settings } } }),
+        partial: false,
+    }
+}
+
+/// A run with a fault for each of these milliseconds without a write and lost writes, after a `change`.
+fn faulted(store: &str, costs: &[(u64, u64)], change: impl FnOnce(&mut Run)) -> Measured {
+    let window = FaultWindow {
+        kind: "kill".into(),
+        label: "kill n1".into(),
+        targets: Vec::new(),
+        injecting: 0,
+        injected: Some(0),
+        healing: Some(1),
+        healed: Some(1),
+        evidence: vec![evidence_of(true, "it is gone".into())],
+        recovery: Recovery::default(),
+    };
+    let mut run = Run {
+        manifest: Some(manifest(RunKind::Chaos, store, &[])),
+        load: Some(Load::default()),
+        timeline: Some(Timeline {
+            faults: vec![window; costs.len()],
+            ..Timeline::default()
+        }),
+        verdict: Some(Verdict {
+            outcome: Outcome::Pass,
+            reason: "fine".into(),
+            checks: Vec::new(),
+        }),
+        ..Run::default()
+    };
+    change(&mut run);
+    let costs = costs
+        .iter()
+        .enumerate()
+        .map(|(number, (millis, lost))| FaultCost {
+            planned_fault: format!("fault {number}"),
+            time_without_write: Some(millis * MS),
+            lost_writes: Some(*lost),
+            p99: Some(MS),
+            ..FaultCost::default()
+        });
+    Measured::new(Path::new("run"), &JudgedRun::of(&run).with_costs(costs.collect()))
+}
+
+/// A second of load at this rate.
+fn probe(store: &str, offered: u64, served: u64, verdict: LoadVerdict) -> Measured {
+    let load = Load {
+        rate: Some(offered as f64),
+        counts: Counts {
+            ok: served,
+            unsent: offered - served,
+            ..Counts::default()
+        },
+        ok_in_time: Some(served),
+        phases: vec![LoadPhase {
+            name: "steady".into(),
+            start: 0,
+            end: 1000 * MS,
+        }],
+        verdict,
+        ..Load::default()
+    };
+    let run = Run {
+        manifest: Some(manifest(RunKind::Load, store, &[])),
+        load: Some(load),
+        ..Run::default()
+    };
+    Measured::new(Path::new("probe"), &JudgedRun::of(&run))
+}
+
+fn side_by_side(columns: impl IntoIterator<Item = Vec<Measured>>) -> SideBySide {
+    let columns = columns
+        .into_iter()
+        .enumerate()
+        .map(|(number, runs)| Column::new(&number.to_string(), runs));
+    SideBySide {
+        columns: columns.collect(),
+        ..SideBySide::default()
+    }
+    .with_distinct_names()
+}
+
+fn answered(all: &SideBySide) -> Vec<String> {
+    answers(&Figures::of(all))
+        .into_iter()
+        .flat_map(|(_, lines)| lines)
+        .collect()
+}
+
+#[test]
+fn each_fault_has_its_own_answer_and_one_lossy_run_is_not_hidden() {
+    let first = [0, 0, 7].map(|lost| faulted("a", &[(3000, lost), (20, 0)], |_| {}));
+    let second = [900, 1000, 1100].map(|millis| faulted("b", &[(millis, 0), (30, 0)], |_| {}));
+    let all = side_by_side([first.into(), second.into()]);
+    assert_eq!(
+        answered(&all),
+        [
+            "fault 0: b (1.00 s)",
+            "fault 1: no clear difference between a (20.0 ms) and b (30.0 ms)",
+            "a: 7 in all, by 1 of 6 faults",
+            "b: none",
+        ]
+    );
+    assert!(
+        all.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"),
+        "{}",
+        all.markdown()
+    );
+    assert!(
+        all.csv()
+            .contains("a,a,,trial,fault 0,lost_writes,count,0.0,0.0,7.0,range,3,false"),
+        "{}",
+        all.csv()
+    );
+    assert!(all.page(None).contains("(0–7)"));
+}
+
+#[test]
+fn a_store_is_not_told_from_itself() {
+    let mut random = ChaCha8Rng::seed_from_u64(testkit::seed_or(1));
+    // An election of etcd takes one or two timeouts, and a split vote another one.
+    let mut election = || {
+        1000 + random.next_u64() % 1000
+            + if random.next_u64().is_multiple_of(10) {
+                1500
+            } else {
+                0
+            }
+    };
+    let mut column =
+        || Vec::from_iter((0..3).map(|_| faulted("a", &[(); 3].map(|()| (election(), 0)), |_| {})));
+    let is_told = |lines: Vec<String>| {
+        lines
+            .iter()
+            .any(|line| line.starts_with("fault") && !line.contains("no clear difference"))
+    };
+    let told = (0..500)
+        .filter(|_| is_told(answered(&side_by_side([column(), column()]))))
+        .count();
+    assert!(told <= 25, "{told} of 500");
+}
+
+#[test]
+fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
+    type Change = fn(&mut Run);
+    let changes: [(Change, [bool; 2]); 5] = [
+        (|_| {}, [true, true]),
+        (
+            |run| run.load.as_mut().unwrap().verdict = LoadVerdict::GeneratorBound(String::new()),
+            [true, false],
+        ),
+        (
+            |run| run.verdict.as_mut().unwrap().outcome = Outcome::Inconclusive,
+            [false, false],
+        ),
+        (
+            |run| run.verdict.as_mut().unwrap().outcome = Outcome::Error,
+            [false, false],
+        ),
+        (
+            |run| run.timeline.as_mut().unwrap().faults[0].evidence.clear(),
+            [false, false],
+        ),
+    ];
+    for (change, expected) in changes {
+        let all = side_by_side([vec![faulted("a", &[(500, 3)], change)]]);
+        let figures = Figures::of(&all);
+        let [time, lost, .., p99] = figures.faults[0].cells[0];
+        assert_eq!([time.is_some(), p99.is_some()], expected);
+        assert_eq!(lost.unwrap().median, 3.0);
+        assert_eq!(figures.notes().is_empty(), expected == [true, true]);
+    }
+}
+
+#[test]
+fn a_store_that_the_generator_could_not_saturate_is_never_called_slower() {
+    let sweep = |store, top: (u64, LoadVerdict)| {
+        let round = |_| {
+            [
+                probe(store, 1000, 1000, LoadVerdict::Valid),
+                probe(store, 8000, top.0, top.1.clone()),
+            ]
+        };
+        Vec::from_iter((0..3).flat_map(round))
+    };
+    let behind = |served| (served, LoadVerdict::Overloaded(String::new()));
+    assert_eq!(
+        answered(&side_by_side([
+            sweep("a", behind(5000)),
+            sweep("b", behind(2000))
+        ])),
+        ["a (5,000/s)"]
+    );
+    let bound = (7000, LoadVerdict::GeneratorBound(String::new()));
+    let all = side_by_side([sweep("a", behind(5000)), sweep("b", bound)]);
+    assert_eq!(
+        answered(&all),
+        ["no clear difference between a (5,000/s) and b (≥ 1,000/s)"]
+    );
+    assert!(
+        all.text().contains("the load generator was the limit"),
+        "{}",
+        all.text()
+    );
+    assert!(all.unequal_conditions().is_empty());
+}
+
+#[test]
+fn stores_and_settings_may_differ_but_not_load_or_machine() {
+    let unequal = |change: fn(&mut Manifest)| {
+        let other = faulted("b", &[(1, 0)], |run| change(run.manifest.as_mut().unwrap()));
+        let all = side_by_side([vec![faulted("a", &[(1, 0)], |_| {})], vec![other]]);
+        Vec::from_iter(
+            all.unequal_conditions()
+                .into_iter()
+                .map(|(_, difference)| difference.what),
+        )
+    };
+    assert!(
+        unequal(|manifest| manifest.configuration["cluster"]["with"] = json!({ "sync": "no" })).is_empty()
+    );
+    assert_eq!(
+        unequal(|manifest| manifest.configuration["workload"] = json!({ "clients": 9 })),
+        ["clients"]
+    );
+    assert_eq!(unequal(|manifest| manifest.machine.cores = Some(64)), ["cores"]);
+}
+
+#[test]
+fn columns_of_one_store_are_named_by_what_differs_and_a_column_has_one_store() {
+    let with = |settings: &[&str]| {
+        faulted("a", &[(1, 0)], |run| {
+            run.manifest = Some(manifest(RunKind::Chaos, "a", settings))
+        })
+    };
+    let all = side_by_side([
+        vec![with(&["x=1"])],
+        vec![with(&["x=1", "y=<2>"]), with(&[])],
+        vec![with(&["x=1"])],
+    ]);
+    assert_eq!(all.title(), "a (0) vs. a (y=<2>) vs. a (2)");
+    assert!(
+        all.text().contains("it has tested a, and not a with x=1, y=<2>"),
+        "{}",
+        all.text()
+    );
+    assert!(!all.page(None).contains("<2>") && !all.markdown().contains("<2>"));
+}

@@ -1,0 +1,106 @@
+//! The cost of a fault, in the same measures and words in every output.
+
+use record::cost::FaultCost;
+use record::{FaultWindow, ThresholdUnit, format};
+
+use super::JudgedRun;
+
+/// One of the numbers of a cost.
+pub(crate) struct CostMeasure {
+    /// The name in CSV and JSON. Never change one.
+    pub(crate) name: &'static str,
+    pub(crate) heading: &'static str,
+    pub(crate) unit: ThresholdUnit,
+    pub(crate) of: fn(&FaultCost) -> Option<f64>,
+}
+
+pub(crate) const WITHOUT_WRITE: usize = 0;
+pub(crate) const LOST_WRITES: usize = 1;
+
+/// The two numbers of a cost, and then those beside them.
+pub(crate) const MEASURES: [CostMeasure; 5] = [
+    CostMeasure {
+        name: "time_without_write",
+        heading: "without a write",
+        unit: ThresholdUnit::Nanoseconds,
+        of: |cost| Some(cost.time_without_write? as f64),
+    },
+    CostMeasure {
+        name: "lost_writes",
+        heading: "writes lost",
+        unit: ThresholdUnit::Count,
+        of: |cost| Some(cost.lost_writes? as f64),
+    },
+    CostMeasure {
+        name: "time_without_write_at_return",
+        heading: "outage at the return",
+        unit: ThresholdUnit::Nanoseconds,
+        of: |cost| Some(cost.time_without_write_at_return? as f64),
+    },
+    CostMeasure {
+        name: "time_without_read",
+        heading: "without a read",
+        unit: ThresholdUnit::Nanoseconds,
+        of: |cost| Some(cost.time_without_read? as f64),
+    },
+    CostMeasure {
+        name: "p99",
+        heading: "p99",
+        unit: ThresholdUnit::Nanoseconds,
+        of: FaultCost::p99_with_failures,
+    },
+];
+
+/// What the measures mean.
+pub(crate) const LEGEND: &str = "Without a write: the sum of all waits of 0.1 s or more for a write that lasted, until the next fault. \
+    The outage at the return is the part of it that began after the healing. p99: while the fault was in force; ∞ if more than 1 % \
+    failed. ≥: the outage had not ended, or lost writes could not be counted. –: not measured.";
+
+/// A value with its unit. Only a p99 is ever infinite.
+pub(crate) fn shown(value: f64, unit: ThresholdUnit) -> String {
+    match unit {
+        _ if value.is_infinite() => "∞".to_owned(),
+        ThresholdUnit::Nanoseconds if value == 0.0 => "0 s".to_owned(),
+        _ => format::quantity(value, unit),
+    }
+}
+
+/// A cell for each of the [`MEASURES`].
+pub(crate) fn cells(cost: &FaultCost) -> [String; MEASURES.len()] {
+    std::array::from_fn(|number| {
+        let measure = &MEASURES[number];
+        let bound = if number == WITHOUT_WRITE && cost.is_lower_bound {
+            "≥ "
+        } else {
+            ""
+        };
+        (measure.of)(cost).map_or_else(
+            || "–".to_owned(),
+            |value| format!("{bound}{}", shown(value, measure.unit)),
+        )
+    })
+}
+
+/// `1.20 s without a write, 0 writes lost`; `None` if no write was tried.
+pub(crate) fn phrase(cost: &FaultCost) -> Option<String> {
+    cost.time_without_write?;
+    let lost = cost
+        .lost_writes
+        .map(|lost| format!(", {} lost", format::plural(lost, "write")));
+    Some(format!(
+        "{} without a write{}",
+        cells(cost)[WITHOUT_WRITE],
+        lost.unwrap_or_default()
+    ))
+}
+
+impl JudgedRun<'_> {
+    /// The fault that has lost the most writes, or else has had the longest time without one.
+    pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
+        let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);
+        let measured = faults.filter(|(_, cost)| cost.time_without_write.is_some());
+        measured
+            .rev()
+            .max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
+    }
+}
