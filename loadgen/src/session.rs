@@ -169,7 +169,14 @@ impl Session {
         };
         let mut settings = self.endpoints.non_default_settings();
         settings.extend((!arguments.is_empty()).then(|| edges::secrets::mask_options(arguments).join(" ")));
-        serde_json::json!({ "name": cluster.description().software, "settings": settings })
+        // As in `chaos`, a store has the name of its target: `galera 10.11.19`, and not that of its program.
+        let mut words = cluster.description().software.split_whitespace().skip(1);
+        let version = words.find(|word| {
+            word.trim_start_matches('v')
+                .starts_with(|first: char| first.is_ascii_digit())
+        });
+        let name = Vec::from_iter([self.endpoints.target().scheme()].into_iter().chain(version)).join(" ");
+        serde_json::json!({ "name": name, "settings": settings })
     }
 
     /// The processes to sample: the generator and every server. The function that finds them resolves host names, which may

@@ -59,6 +59,7 @@ pub mod internal {
     pub use crate::cli::findings::{Finding, FindingKind, findings_between, findings_in};
     pub use crate::cli::results::{ResultArgs, Results, append_markdown, open_output};
     pub use crate::formats::comparison::comparison_markdown;
+    pub use crate::html::render_hunt_in;
     pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
     pub use crate::hunt::verdict::judge as judge_hunt;
     pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};

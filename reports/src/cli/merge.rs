@@ -19,8 +19,9 @@ use record::{
 
 use super::results::{ResultArgs, Results};
 use super::{CommandError, note, recorded};
+use crate::html::render_hunt_in;
 use crate::hunt::merge::{Merged, Source, merge};
-use crate::{ColorMode, hunt_summary, render_hunt, with_causes};
+use crate::{ColorMode, hunt_summary, with_causes};
 
 /// How far below a given directory the shards may be, as in `artifacts/shard-1/target/runs/hunt-…`.
 const DEPTH_MAX: usize = 5;
@@ -164,7 +165,6 @@ fn name_scenarios(hunt: &mut Hunt, folder: &Path) {
 
 fn write(merged: &Merged, folder: &RunFolder) -> Result<(), CommandError> {
     merged.hunt.write(folder.path())?;
-    folder.write_file(HUNT_PAGE, render_hunt(&merged.hunt).as_bytes())?;
     for (name, (shard, path)) in &merged.folders {
         let from = shard.join(path);
         let real = from.canonicalize().ok().zip(shard.canonicalize().ok());
@@ -177,6 +177,7 @@ fn write(merged: &Merged, folder: &RunFolder) -> Result<(), CommandError> {
             ));
         }
     }
+    folder.write_file(HUNT_PAGE, render_hunt_in(&merged.hunt, folder.path()).as_bytes())?;
     Ok(())
 }
 

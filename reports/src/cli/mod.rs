@@ -180,7 +180,10 @@ fn write_columns(columns: &SideBySide, page: &Path) -> Result<(), CommandError> 
 fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {
     let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
     let way = way_from(page, folder).filter(|_| !is_stream);
-    write_page(page, &hunt_page(hunt, &way.map_or(Links::None, Links::Folder)))?;
+    write_page(
+        page,
+        &hunt_page(hunt, Some(folder), &way.map_or(Links::None, Links::Folder)),
+    )?;
     print_path(page)
 }
 

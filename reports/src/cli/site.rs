@@ -57,7 +57,7 @@ pub(super) fn write(
         let (index, page) = (&way_to_index(folder), PAGE_FILE);
         write_file(
             &site.join(page_of(folder)),
-            hunt_page(hunt, &Links::Site { index, page }).as_bytes(),
+            hunt_page(hunt, Some(&runs.join(folder)), &Links::Site { index, page }).as_bytes(),
         )?;
     }
     hide_paths(&mut index.notes);

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use maud::{Markup, html};
-use record::{Find, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction, ShardState, format};
+use record::{
+    Find, Hunt, HuntRun, MergedShard, Outcome, REPORT_FILE, Reproduction, Run, RunFolder, ShardState, format,
+};
 
 use super::chart::{
     self,
@@ -11,9 +13,9 @@ use super::chart::{
 };
 use super::tables::badge;
 use super::verdict::{icon, with_code};
-use super::{banner_of, shell, tone_class};
+use super::{banner_of, fold, shell, tone_class, verdict};
 use crate::view::hunt as view;
-use crate::view::{Headline, Tone};
+use crate::view::{Headline, JudgedRun, Tone};
 
 /// More runs than this are folded.
 const OPEN_RUNS_MAX: usize = 30;
@@ -51,11 +53,21 @@ fn link(path: &Path, text: &str) -> Markup {
 
 /// Renders the page, with relative links to the runs and scenarios in the directory of the hunt.
 pub fn render_hunt(hunt: &Hunt) -> String {
-    hunt_page(hunt, &Links::Folder(PathBuf::new()))
+    hunt_page(hunt, None, &Links::Folder(PathBuf::new()))
 }
 
-pub(crate) fn hunt_page(hunt: &Hunt, links: &Links<'_>) -> String {
+/// Like [`render_hunt`], with the proofs that the runs in this directory of the hunt have.
+pub fn render_hunt_in(hunt: &Hunt, directory: &Path) -> String {
+    hunt_page(hunt, Some(directory), &Links::Folder(PathBuf::new()))
+}
+
+pub(crate) fn hunt_page(hunt: &Hunt, directory: Option<&Path>, links: &Links<'_>) -> String {
     let (headline, statements) = view::headline(hunt);
+    let coverage = html! {
+        (situations(hunt))
+        @if let Some(gaps) = super::gaps::section(&hunt.counts) { (gaps) }
+        @if !hunt.counts.crash_points.is_empty() { (crash_points(hunt)) }
+    };
     let body = html! {
         @if let Links::Site { index, .. } = links { nav { a href=(index) { "All runs" } } }
         header {
@@ -74,17 +86,18 @@ pub(crate) fn hunt_page(hunt: &Hunt, links: &Links<'_>) -> String {
         @if !statements.is_empty() {
             section #finding { @for statement in statements { p.statement { (with_code(statement)) } } }
         }
-        (key_numbers(hunt))
         @if !hunt.finds.is_empty() {
             section #finds {
                 h2 { "Finds" }
-                @for (number, one) in (1..).zip(&hunt.finds) { (find(number, one, links)) }
+                @for (number, one) in (1..).zip(&hunt.finds) { (find(number, one, directory, links)) }
             }
         }
+        (key_numbers(hunt))
         @if hunt.is_merged() { (shards(&hunt.shards)) }
-        (situations(hunt))
-        @if let Some(gaps) = super::gaps::section(&hunt.counts) { (gaps) }
-        @if !hunt.counts.crash_points.is_empty() { (crash_points(hunt)) }
+        // What a hunt has not reached limits a pass, and takes nothing from a find.
+        @if hunt.finds.is_empty() { (coverage) } @else {
+            (fold::section("coverage", "Coverage", "the situations that the hunt has reached, and those that it has not", &coverage))
+        }
         @if !hunt.runs.is_empty() { (runs(hunt, links)) }
         section #command {
             h2 { "Command" @if hunt.is_merged() { " of the first shard" } }
@@ -136,11 +149,20 @@ fn toned(tone: Tone, word: &str) -> Markup {
     badge(tone_class(tone), icon(tone), word)
 }
 
-fn find(number: usize, find: &Find, links: &Links<'_>) -> Markup {
+/// The proof of a find on single keys, if its run can be read.
+fn proof(find: &Find, directory: &Path) -> Option<Markup> {
+    let folder = RunFolder::open(directory.join(&find.folder)).ok()?;
+    let run = Run::read(&folder).ok()?;
+    let judged = JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default());
+    verdict::proof_on_keys(judged.page_verdict_view().leading.as_ref()?)
+}
+
+fn find(number: usize, find: &Find, directory: Option<&Path>, links: &Links<'_>) -> Markup {
     html! {
-        h3 id=(format!("find-{number}")) { (number) ". " (view::title(find)) " " (badge_of(&view::of_find(find))) }
+        h3 id=(format!("find-{number}")) { (number) ". " (find.reason) " " (badge_of(&view::of_find(find))) }
         dl.facts {
-            dt { "What" } dd { (find.reason) }
+            @if let Some(proof) = directory.and_then(|directory| proof(find, directory)) { dt { "Proof" } dd { (proof) } }
+            dt { "Check" } dd { (view::title(find)) }
             dt { "Seen" } dd { (view::frequency(find)) ": " (links.run(&find.folder, "the run, with its proof")) }
             @if let Some(text) = view::clock(find) {
                 dt { "Clock" }

@@ -48,8 +48,8 @@ use record::{Anomaly, Check, CheckName, Label, Outcome, Run, RunKind, Timeline, 
 pub(crate) use self::compare::comparison_page;
 pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
 pub use self::gallery::{GalleryJudgement, render_gallery, render_judged_gallery};
-pub use self::hunt::render_hunt;
 pub(crate) use self::hunt::{Links, hunt_page};
+pub use self::hunt::{render_hunt, render_hunt_in};
 pub(crate) use self::index::index_page;
 pub use self::index::render_index;
 pub(crate) use self::notes::Note;

@@ -19,6 +19,11 @@ use crate::view::logs::way_from;
 
 /// More faults are only in CSV.
 const FAULT_ROWS_MAX: usize = 200;
+/// With more columns, a cell is narrow.
+const WIDE_COLUMNS_MAX: usize = 3;
+/// Longer settings are folded, so that the chart stays on the first screen.
+const WIDE_CHARACTERS: usize = 130;
+const NARROW_CHARACTERS: usize = 22;
 
 /// Makes the links of a page at this path; without a path there are none.
 #[derive(Clone, Copy)]
@@ -38,7 +43,7 @@ impl RunLinks<'_> {
         html! {
             @if let Some(one) = estimate {
                 (self.around(one.run, &one.basis(), &html! { strong { (one.value()) } })) " " (what)
-                @if let Some(interval) = one.interval() { " " span.muted.nowrap { "(" (interval) ")" } }
+                @if let Some(interval) = one.interval() { " " span.muted.nowrap.small { "(" (interval) ")" } }
             } @else { span.muted { "– " (what) } }
         }
     }
@@ -55,7 +60,14 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
     let (figures, links) = (Figures::of(all), RunLinks(path));
     let (answers, notes) = (answers(&figures), figures.notes());
     let body = html! {
-        header.compact { h1 { (all.title()) } }
+        header.compact {
+            h1 { (all.title()) }
+            p.muted {
+                "Measured by Whitewater, as the clients saw it."
+                @if all.columns.iter().any(|column| column.label.store.starts_with("raft ")) { " The store “raft” is its own reference store." }
+                " " a href="#method" { "Method and machine" }
+            }
+        }
         @if !answers.is_empty() {
             section.answers aria-label="Answers" {
                 @for (question, lines) in &answers { div { h2 { (question) } ul { @for line in lines { li { (line) } } } } }
@@ -86,6 +98,9 @@ fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
         .iter()
         .any(|column| !column.verdicts().is_empty() || !column.failures.is_empty());
     let rows = html! {
+        @if columns.iter().any(|column| !column.label.settings.is_empty()) {
+            tr { th scope="row" { "settings" } @for column in columns { td.promise { (settings(column, columns.len())) } } }
+        }
         @if has_verdicts {
             tr { th scope="row" { "promises" } @for column in columns { td.promise { (promises(column)) } } }
             tr { th scope="row" { "did that hold?" } @for column in columns { td { (verdicts(column, links)) } } }
@@ -94,14 +109,6 @@ fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
             tr { th scope="row" { "highest throughput" } @for speed in &figures.speeds { td { (links.figure(speed.peak, "")) } } }
         }
         @for row in figures.faults.iter().take(FAULT_ROWS_MAX) { (fault_row(figures, row, links)) }
-        @if columns.iter().any(|column| !column.label.settings.is_empty()) {
-            tr {
-                th scope="row" { "settings other than the defaults" }
-                @for column in columns {
-                    td.promise { @if column.label.settings.is_empty() { "none" } @else { (column.label.settings.join(", ")) } }
-                }
-            }
-        }
     };
     html! {
         (chart::table("stores", &headings, &rows))
@@ -112,15 +119,37 @@ fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
 }
 
 fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> Markup {
+    // With many columns, the words of a measure stand once.
+    let is_narrow = figures.columns.len() > WIDE_COLUMNS_MAX;
+    let (outage, lost) = if is_narrow {
+        ("", "lost")
+    } else {
+        (MEASURES[WITHOUT_WRITE].heading, MEASURES[LOST_WRITES].heading)
+    };
     html! {
         tr {
-            th scope="row" { (figures.name_of(row)) }
+            th scope="row" { (figures.name_of(row)) @if is_narrow { div.muted.small { "time without a write; lost writes" } } }
             @for cell in &row.cells {
                 td.loses[cell[LOST_WRITES].is_some_and(|lost| lost.high > 0.0)] {
-                    @for number in [WITHOUT_WRITE, LOST_WRITES] { div { (links.figure(cell[number], MEASURES[number].heading)) } }
+                    div { (links.figure(cell[WITHOUT_WRITE], outage)) }
+                    div { (links.figure(cell[LOST_WRITES], lost)) }
                 }
             }
         }
+    }
+}
+
+fn settings(column: &Column, columns: usize) -> Markup {
+    let (all, count) = (column.label.settings.join(", "), column.label.settings.len());
+    let room = if columns > WIDE_COLUMNS_MAX {
+        NARROW_CHARACTERS
+    } else {
+        WIDE_CHARACTERS
+    };
+    html! {
+        @if count == 0 { "the defaults" }
+        @else if all.len() <= room { (all) }
+        @else { details { summary { (count) " changed" } (all) } }
     }
 }
 
@@ -151,7 +180,7 @@ fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
                 Tone::Warning | Tone::Neutral => ("?", "unknown"),
             };
             @let reason = run.verdict.as_ref().map_or("", |(.., reason)| reason);
-            div { (tables::badge(tone_class(*tone), icon, answer)) " " (links.around(run, reason, &html! { span.small { (text) } })) }
+            div { (tables::badge(tone_class(*tone), icon, answer)) " " (links.around(run, reason, &html! { span.small { (if *tone == Tone::Good { text.rsplit(" of ").next().unwrap_or(text) } else { text }) } })) }
         }
         @if !column.failures.is_empty() { div { (tables::badge("warning", "?", "incomplete")) " " span.small { "see below" } } }
     }

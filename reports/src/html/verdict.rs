@@ -73,6 +73,12 @@ fn finding(finding: &Finding<'_>) -> Markup {
     }
 }
 
+/// The proof of a finding, unless it is one of transactions, which needs a drawing.
+pub(super) fn proof_on_keys(finding: &Finding<'_>) -> Option<Markup> {
+    let witness = finding.witness.filter(|_| finding.proofs.is_empty())?;
+    Some(proof(witness, finding.telling_operation()))
+}
+
 /// The events around the proof, folded.
 pub(super) fn events(course: &Course) -> Markup {
     let content = html! {

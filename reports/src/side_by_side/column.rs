@@ -118,6 +118,13 @@ impl Column {
             },
             measure(&folders)?,
         );
+        // The rows then have the order of the steps.
+        read.runs.sort_by_cached_key(|run| {
+            run.conditions
+                .manifest
+                .as_ref()
+                .map(|manifest| manifest.started_at.clone())
+        });
         for run in &mut read.runs {
             if let Some((name, cost)) = run
                 .scenario()

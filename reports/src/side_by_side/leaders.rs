@@ -12,6 +12,9 @@ const FACTOR: f64 = 1.2;
 /// and a time also by this many nanoseconds, below which a wait is no outage.
 const TIME_MARGIN: f64 = 1e8;
 
+/// If more columns share the lead, an answer names the others.
+const NAMES_MAX: usize = 3;
+
 /// The questions that the figures answer, each with the lines of its answer. Empty for one column.
 pub(crate) fn answers(figures: &Figures<'_>) -> Vec<(&'static str, Vec<String>)> {
     let peaks = Vec::from_iter(figures.speeds.iter().map(|speed| speed.peak));
@@ -35,23 +38,24 @@ fn best(figures: &Figures<'_>, estimates: &[Option<Estimate<'_>>]) -> Option<Str
     let named = figures.columns.iter().zip(estimates);
     let named =
         Vec::from_iter(named.filter_map(|(column, estimate)| Some((column.name.as_str(), (*estimate)?))));
-    let unbeaten = named
+    let (unbeaten, beaten): (Vec<_>, Vec<_>) = named
         .iter()
-        .filter(|(_, own)| !named.iter().any(|(_, other)| is_clearly_better(other, own)));
-    let unbeaten = Vec::from_iter(unbeaten.map(|(name, estimate)| format!("{name} ({})", estimate.value())));
-    match &unbeaten[..] {
-        _ if named.len() < 2 => None,
-        [only] => Some(only.clone()),
-        _ if named
+        .partition(|(_, own)| !named.iter().any(|(_, other)| is_clearly_better(other, own)));
+    let listed = |columns: &[&(&str, Estimate<'_>)]| {
+        let each = columns
             .iter()
-            .filter(|(_, estimate)| estimate.runs >= RUNS_MIN)
-            .count()
-            < 2 =>
-        {
-            Some(format!("too few runs to tell; that needs {RUNS_MIN} of each"))
-        }
-        several => Some(format!("no clear difference between {}", several.join(" and "))),
-    }
+            .map(|(name, estimate)| format!("{name} ({})", estimate.value()));
+        Vec::from_iter(each).join(" and ")
+    };
+    let repeated = named.iter().filter(|(_, estimate)| estimate.runs >= RUNS_MIN);
+    Some(match unbeaten.len() {
+        _ if named.len() < 2 => return None,
+        1 => listed(&unbeaten),
+        _ if repeated.count() < 2 => format!("too few runs to tell; that needs {RUNS_MIN} of each"),
+        ..=NAMES_MAX => format!("no clear difference between {}", listed(&unbeaten)),
+        _ if beaten.is_empty() => "no clear difference".to_owned(),
+        _ => format!("no clear difference between all but {}", listed(&beaten)),
+    })
 }
 
 pub(super) fn is_clearly_better(one: &Estimate<'_>, other: &Estimate<'_>) -> bool {
@@ -96,6 +100,9 @@ fn losses(figures: &Figures<'_>) -> Vec<String> {
         } else {
             unknown.push(column.name.as_str());
         }
+    }
+    if whole.len() == figures.columns.len() {
+        return vec!["none, by any store".to_owned()];
     }
     for (what, names) in [
         ("none", whole),

@@ -25,6 +25,8 @@ use crate::compare::{Difference, differences};
 /// The page of a directory of runs.
 pub const RESULTS_PAGE: &str = "results.html";
 
+const TITLE_NAMES_MAX: usize = 4;
+
 /// The columns of a page, with what has to be said about them.
 #[derive(Debug, Default)]
 pub struct SideBySide {
@@ -144,9 +146,14 @@ impl SideBySide {
         self
     }
 
-    /// The names of the columns.
+    /// The names of the columns, or their number if they are many.
     pub(crate) fn title(&self) -> String {
-        Vec::from_iter(self.columns.iter().map(|column| column.name.as_str())).join(" vs. ")
+        match self.columns.len() {
+            ..=TITLE_NAMES_MAX => {
+                Vec::from_iter(self.columns.iter().map(|column| column.name.as_str())).join(" vs. ")
+            }
+            many => format!("{many} stores side by side"),
+        }
     }
 
     /// Whether a run has a violation.

@@ -36,7 +36,7 @@ pub(crate) fn write(
                 + "\n"
         }
         "junit" => junit(hunt, folder).map_err(io::Error::other)?,
-        "html" => hunt_page(hunt, &Links::None),
+        "html" => hunt_page(hunt, Some(folder), &Links::None),
         other => return Err(FormatError::Missing(format!("`{other}` cannot hold a hunt"))),
     };
     Ok(out.write_all(text.as_bytes())?)

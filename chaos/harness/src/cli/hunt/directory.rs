@@ -98,8 +98,11 @@ impl Directory {
     pub(super) fn write(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
         hunt.write(&self.path)?;
         let page = self.path.join(HUNT_PAGE);
-        Ok(OutputFile::write(&page, reports::render_hunt(hunt).as_bytes())
-            .map_err(io_error("write", &page))?)
+        Ok(OutputFile::write(
+            &page,
+            reports::internal::render_hunt_in(hunt, &self.path).as_bytes(),
+        )
+        .map_err(io_error("write", &page))?)
     }
 
     /// Ends what a killed hunt has left running, and removes the runs that its record does not know, since their numbers are used again.

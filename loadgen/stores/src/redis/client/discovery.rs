@@ -9,7 +9,6 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::connection::Connection;
-use crate::redis::observe::{field, text};
 use crate::redis::sentinel::{CLUSTER, fields};
 use crate::store::SAMPLE_TIMEOUT;
 use crate::target::ClusterView;
@@ -18,6 +17,9 @@ use crate::target::ClusterView;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// In `primary`, until a Sentinel has answered.
 const UNKNOWN: usize = usize::MAX;
+
+/// A host and a port.
+type Address = [String; 2];
 
 /// What the Sentinels of one cluster say.
 #[derive(Debug)]
@@ -72,19 +74,27 @@ impl Discovery {
         }
     }
 
-    /// Takes note of the primary of a configuration. Sentinels know a server by an address that is not the client's, so its run ID
-    /// identifies it.
-    async fn learn(&self, epoch: usize, run_id: &str) {
+    /// Takes note of the primary of a configuration. Sentinels know a server by the address that it announces, which is not the client's.
+    async fn learn(&self, epoch: usize, announced: &Address) {
         if epoch < self.epoch.load(Ordering::Relaxed) {
             return;
         }
         for (number, node) in self.nodes.iter().enumerate() {
-            let info = async {
+            let own = async {
                 let mut connection = Connection::open(&node.server).await.ok()?;
-                connection.ask(&["INFO", "server"], text).await.ok()?
+                let mut own = connection
+                    .ask(&["CONFIG", "GET", "replica-announce-*"], fields)
+                    .await
+                    .ok()?;
+                Some([
+                    own.remove("replica-announce-ip")?,
+                    own.remove("replica-announce-port")?,
+                ])
             };
-            let info = timeout(SAMPLE_TIMEOUT, info).await.ok().flatten();
-            if info.is_some_and(|info| field(&info, "run_id") == Some(run_id)) {
+            if timeout(SAMPLE_TIMEOUT, own)
+                .await
+                .is_ok_and(|own| own.as_ref() == Some(announced))
+            {
                 if self.epoch.fetch_max(epoch + 1, Ordering::Relaxed) <= epoch {
                     self.primary.store(number, Ordering::Relaxed);
                 }
@@ -98,16 +108,16 @@ async fn poll(discovery: Weak<Discovery>, sentinel: String) {
     let mut connection = None;
     while let Some(discovery) = discovery.upgrade() {
         let answer = timeout(SAMPLE_TIMEOUT, configuration(&sentinel, &mut connection)).await;
-        if let Ok(Some((epoch, run_id))) = answer {
-            discovery.learn(epoch, &run_id).await;
+        if let Ok(Some((epoch, primary))) = answer {
+            discovery.learn(epoch, &primary).await;
         }
         drop(discovery);
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// The epoch of a Sentinel's configuration, and the run ID of its primary. The connection is kept only after a complete answer.
-async fn configuration(sentinel: &str, kept: &mut Option<Connection>) -> Option<(usize, String)> {
+/// The epoch of a Sentinel's configuration, and the address of its primary. The connection is kept only after a complete answer.
+async fn configuration(sentinel: &str, kept: &mut Option<Connection>) -> Option<(usize, Address)> {
     let mut connection = match kept.take() {
         Some(connection) => connection,
         None => Connection::open(sentinel).await.ok()?,
@@ -121,5 +131,8 @@ async fn configuration(sentinel: &str, kept: &mut Option<Connection>) -> Option<
     if known.get("flags")?.contains("failover_in_progress") {
         return None;
     }
-    Some((known.get("config-epoch")?.parse().ok()?, known.remove("runid")?))
+    Some((
+        known.get("config-epoch")?.parse().ok()?,
+        [known.remove("ip")?, known.remove("port")?],
+    ))
 }
