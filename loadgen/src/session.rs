@@ -33,6 +33,8 @@ const UNIMPLEMENTED: u32 = 12;
 pub(crate) struct SessionOptions {
     pub(crate) endpoints: Endpoints,
     pub(crate) client: ClientOptions,
+    /// The size of a local cluster, if not the usual one.
+    pub(crate) nodes: Option<usize>,
     /// Extra arguments for the nodes of a local cluster.
     pub(crate) node_arguments: Vec<String>,
     /// Start even if some nodes do not answer, as long as one does.
@@ -103,6 +105,7 @@ impl Session {
         let SessionOptions {
             endpoints,
             client,
+            nodes,
             node_arguments,
             ..
         } = options;
@@ -110,6 +113,7 @@ impl Session {
         let (dials_hints, uses_tls) = (client.dial_hints, client.security.uses_tls());
         let (addresses, cluster) = if endpoints.wants_local_cluster() {
             let local = LocalOptions {
+                nodes,
                 node_arguments,
                 ..LocalOptions::default()
             };
@@ -120,11 +124,11 @@ impl Session {
                 .await
                 .map_err(SessionError::environment)?;
             (cluster.endpoints(), Some(cluster))
-        } else if node_arguments.is_empty() {
+        } else if node_arguments.is_empty() && nodes.is_none() {
             (endpoints.addresses().to_vec(), None)
         } else {
-            let message =
-                format!("--node-arg is for nodes that are started here, and {endpoints} starts none");
+            let flag = if nodes.is_some() { "--nodes" } else { "--node-arg" };
+            let message = format!("{flag} is for nodes that are started here, and {endpoints} starts none");
             return Err(SessionError::usage(message));
         };
         let target = match &cluster {
@@ -176,7 +180,7 @@ impl Session {
                 .starts_with(|first: char| first.is_ascii_digit())
         });
         let name = Vec::from_iter([self.endpoints.target().scheme()].into_iter().chain(version)).join(" ");
-        serde_json::json!({ "name": name, "settings": settings })
+        serde_json::json!({ "name": name, "settings": settings, "nodes": cluster.description().nodes })
     }
 
     /// The processes to sample: the generator and every server. The function that finds them resolves host names, which may

@@ -71,6 +71,7 @@ impl SharedRun {
         let options = SessionOptions {
             endpoints: self.endpoints()?,
             client: self.client.clone(),
+            nodes: None,
             node_arguments: Vec::new(),
             allow_unreachable: self.allow_unreachable,
         };

@@ -118,10 +118,15 @@ pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<Shared
             "agents need a --duration, instead of --until-stopped",
         ));
     }
-    if !args.target.node_arguments.is_empty() {
-        return Err(CommandError::usage(
-            "--node-arg needs a local cluster, and agents do not start one",
-        ));
+    if !args.target.node_arguments.is_empty() || args.target.nodes.is_some() {
+        let flag = if args.target.nodes.is_some() {
+            "--nodes"
+        } else {
+            "--node-arg"
+        };
+        return Err(CommandError::usage(format!(
+            "{flag} needs a local cluster, and agents do not start one"
+        )));
     }
     if args.cleanup {
         return Err(CommandError::usage(

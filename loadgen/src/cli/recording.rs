@@ -99,6 +99,9 @@ pub(super) fn configuration(
     if args.reads == Reads::Serializable {
         document["reads"] = "serializable".into();
     }
+    if let Some(nodes) = args.nodes {
+        document["nodes"] = nodes.into();
+    }
     if !args.node_arguments.is_empty() {
         document["node_arguments"] = edges::secrets::mask_options(&args.node_arguments)
             .join(" ")

@@ -33,6 +33,7 @@ fn options(args: &TargetArgs, timeout: Duration) -> Result<SessionOptions, Comma
     Ok(SessionOptions {
         client: client.map_err(CommandError::usage)?,
         endpoints,
+        nodes: args.nodes.map(usize::from),
         node_arguments: args.node_arguments.clone(),
         allow_unreachable: args.allow_unreachable,
     })

@@ -106,11 +106,15 @@ fn description(column: &Column) -> Vec<String> {
         (!column.label.settings.is_empty())
             .then(|| format!("settings: {}", column.label.settings.join(", "))),
     );
-    lines.extend(
-        column
-            .promises()
-            .map(|promises| format!("promises: {}", promises.holds)),
-    );
+    if let Some(promises) = column.promises() {
+        lines.push(format!("promises: {}", promises.holds));
+        lines.extend(
+            promises
+                .allows
+                .iter()
+                .map(|exception| format!("except: {exception}")),
+        );
+    }
     let verdicts = Vec::from_iter(column.verdicts().into_iter().map(|(_, text, _)| text));
     lines.extend((!verdicts.is_empty()).then(|| format!("verdicts: {}", verdicts.join(", "))));
     lines

@@ -159,7 +159,7 @@ fn promises(column: &Column) -> Markup {
             (promises.holds)
             @if format::is_link(&promises.source) { " (" a href=(promises.source) rel="noreferrer" { "manual" } ")" }
             @if !promises.allows.is_empty() {
-                details { summary { (format::count(promises.allows.len(), "exception")) } ul { @for one in &promises.allows { li { (one) } } } }
+                details { summary { strong { "with " (format::count(promises.allows.len(), "exception")) } } ul { @for one in &promises.allows { li { (one) } } } }
             }
         } @else { "–" }
     }

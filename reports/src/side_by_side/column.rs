@@ -10,7 +10,7 @@ use record::{
 
 use super::{Bench, BenchColumn};
 use crate::compare::trial::{FAILED_SHARE_MAX, all_operations};
-use crate::view::{JudgedRun, Tone};
+use crate::view::{JudgedRun, Tone, repeats};
 
 /// How deep below a directory its runs may be: a benchmark's sweep has them in `sweep/ROUND/PROBE`.
 const DEPTH_MAX: usize = 3;
@@ -61,13 +61,26 @@ pub(super) struct Probe {
 impl Column {
     pub(super) fn new(name: &str, runs: Vec<Measured>) -> Column {
         // The label of a run of `chaos` also has the settings of failover.
-        let labelled = runs
-            .iter()
-            .filter_map(|run| Some((run.verdict.is_some(), run.label()?)));
-        let label = labelled
-            .rev()
-            .max_by_key(|(is_of_chaos, _)| *is_of_chaos)
-            .map(|(_, label)| label);
+        let has_verdicts = runs.iter().any(|run| run.verdict.is_some());
+        let deciding = runs.iter().filter(|run| run.verdict.is_some() == has_verdicts);
+        let of_scenarios = repeats::grouped(deciding, |run| run.scenario());
+        let labels = Vec::from_iter(
+            of_scenarios
+                .iter()
+                .filter_map(|same| same.iter().find_map(|run| run.label())),
+        );
+        let label = labels.first().cloned().map(|mut common| {
+            common
+                .settings
+                .retain(|setting| labels.iter().all(|label| label.settings.contains(setting)));
+            let have_more = labels
+                .iter()
+                .any(|label| label.settings.len() > common.settings.len());
+            common
+                .settings
+                .extend(have_more.then(|| "further settings in some scenarios".to_owned()));
+            common
+        });
         let mut column = Column {
             name: name.to_owned(),
             label: label.unwrap_or_else(|| Label {
@@ -82,8 +95,8 @@ impl Column {
         column
     }
 
-    /// Fails if the directory has no runs.
-    pub(super) fn read(directory: &Path) -> Result<Column, RecordError> {
+    /// A column for each store in a directory. Fails if that has no runs.
+    pub(super) fn read(directory: &Path) -> Result<Vec<Column>, RecordError> {
         let mut folders = match Suite::read(directory).ok().flatten() {
             // Its index lacks the runs that were repeated alone.
             Some(suite) => suite
@@ -96,8 +109,25 @@ impl Column {
         if folders.is_empty() {
             folders.push(crate::archive::open_run(directory)?);
         }
-        let name = directory.file_name().unwrap_or(directory.as_os_str());
-        Ok(Column::new(&name.to_string_lossy(), measure(&folders)?))
+        let mut stores: Vec<(Option<String>, Vec<Measured>)> = Vec::new();
+        // A run that was not completed may lack the version.
+        let (complete, rest): (Vec<_>, Vec<_>) =
+            measure(&folders)?.into_iter().partition(Measured::is_complete);
+        for run in complete.into_iter().chain(rest) {
+            let store = run.label().map(|label| label.store);
+            match stores
+                .iter_mut()
+                .find(|(known, _)| *known == store || !run.is_complete())
+            {
+                Some((_, runs)) => runs.push(run),
+                None => stores.push((store, vec![run])),
+            }
+        }
+        let name = directory.display().to_string();
+        Ok(stores
+            .into_iter()
+            .map(|(_, runs)| Column::new(&name, runs))
+            .collect())
     }
 
     pub(super) fn of_bench(
@@ -135,7 +165,7 @@ impl Column {
             }
         }
         read.lacks_leader = !column.has_leader && !bench.rows.is_empty();
-        let failures = crate::view::repeats::grouped(&column.failures, |(_, why)| *why);
+        let failures = repeats::grouped(&column.failures, |(_, why)| *why);
         read.failures.extend(failures.iter().map(|same| {
             let steps = Vec::from_iter(same.iter().map(|(step, _)| step.as_str()));
             format!("not measured ({}): {}", steps.join(", "), same[0].1)
@@ -172,7 +202,7 @@ impl Column {
                 .iter()
                 .filter_map(|run| Some((run.verdict.as_ref()?, run))),
         );
-        let groups = crate::view::repeats::grouped(&judged, |((_, word, _), _)| *word);
+        let groups = repeats::grouped(&judged, |((_, word, _), _)| *word);
         let mut verdicts = Vec::from_iter(groups.iter().map(|same| {
             let ((tone, word, _), run) = same[0];
             let runs = format::count(judged.len(), "run");
@@ -317,6 +347,12 @@ impl Measured {
             .manifest
             .as_ref()
             .is_some_and(|manifest| !manifest.partial)
+    }
+
+    /// Whether no write of the load is overwritten, so that the final reads miss every one that is lost.
+    pub(super) fn has_only_fresh_keys(&self) -> bool {
+        let manifest = self.conditions.manifest.as_ref();
+        manifest.is_some_and(|manifest| manifest.configuration["workload"]["fresh_keys"] == "100%")
     }
 
     fn label(&self) -> Option<Label> {

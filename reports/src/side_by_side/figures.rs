@@ -11,6 +11,8 @@ pub(crate) struct Figures<'a> {
     pub(crate) columns: &'a [Column],
     pub(crate) speeds: Vec<Speed<'a>>,
     pub(crate) faults: Vec<FaultRow<'a>>,
+    /// The number of faults that too few runs have in common for a row.
+    pub(super) rowless: usize,
     forced: &'a [String],
 }
 
@@ -50,21 +52,22 @@ impl<'a> Figures<'a> {
                 .iter()
                 .map(|cost| (run.scenario().unwrap_or_default(), cost.planned_fault.as_str()))
         });
-        let rows = repeats::grouped(planned, |key| *key)
-            .into_iter()
-            .filter_map(|same| {
-                let (scenario, fault) = same[0];
-                // Each run draws its own random faults.
-                let of_scenario = runs
-                    .iter()
-                    .filter(|run| run.scenario() == Some(scenario) && !run.costs.is_empty());
-                let is_repeated = same.len() * 2 > of_scenario.count();
-                is_repeated.then(|| FaultRow::new(columns, scenario, fault))
-            });
+        let planned = repeats::grouped(planned, |key| *key);
+        let rows = planned.iter().filter_map(|same| {
+            let (scenario, fault) = same[0];
+            // Each run draws its own random faults.
+            let of_scenario = runs
+                .iter()
+                .filter(|run| run.scenario() == Some(scenario) && !run.costs.is_empty());
+            let is_repeated = same.len() * 2 > of_scenario.count();
+            is_repeated.then(|| FaultRow::new(columns, scenario, fault))
+        });
+        let faults = Vec::from_iter(rows);
         Figures {
             columns,
+            rowless: planned.len() - faults.len(),
             speeds: columns.iter().map(Speed::of).collect(),
-            faults: rows.collect(),
+            faults,
             forced: &all.forced,
         }
     }
@@ -72,6 +75,12 @@ impl<'a> Figures<'a> {
     /// What was not measured or is left out, in sentences.
     pub(crate) fn notes(&self) -> Vec<String> {
         let mut notes = self.forced.to_vec();
+        notes.extend((self.rowless > 0).then(|| {
+            format!(
+                "no row for {}, since each run has drawn its own; the page of a run has their costs",
+                format::count(self.rowless, "fault")
+            )
+        }));
         for column in self.columns {
             notes.extend(column.lacks_leader.then(|| {
                 format!("{}: no leader is known, so the faults of the leader hit the node n1, and that of a follower n2", column.name)

@@ -2,8 +2,9 @@
 
 use record::{ThresholdUnit, format};
 
-use super::{Estimate, Figures};
+use super::{Estimate, Figures, Measured};
 use crate::view::cost::{LOST_WRITES, WITHOUT_WRITE};
+use crate::view::repeats;
 
 /// With fewer runs, their range says too little about the next one.
 const RUNS_MIN: usize = 3;
@@ -15,7 +16,7 @@ const TIME_MARGIN: f64 = 1e8;
 /// If more columns share the lead, an answer names the others.
 const NAMES_MAX: usize = 3;
 
-/// The questions that the figures answer, each with the lines of its answer. Empty for one column.
+/// The questions that the figures answer, each with the lines of its answer.
 pub(crate) fn answers(figures: &Figures<'_>) -> Vec<(&'static str, Vec<String>)> {
     let peaks = Vec::from_iter(figures.speeds.iter().map(|speed| speed.peak));
     let outages = figures.faults.iter().filter_map(|row| {
@@ -27,9 +28,11 @@ pub(crate) fn answers(figures: &Figures<'_>) -> Vec<(&'static str, Vec<String>)>
         ("Shortest time without a write", outages.collect()),
         ("Acknowledged writes lost", losses(figures)),
     ];
+    // The table of a single column lacks only the losses of faults that have no row.
+    let is_wanted = figures.columns.len() > 1 || figures.rowless > 0;
     answers
         .into_iter()
-        .filter(|(_, lines)| figures.columns.len() > 1 && !lines.is_empty())
+        .filter(|(_, lines)| is_wanted && !lines.is_empty())
         .collect()
 }
 
@@ -66,49 +69,52 @@ pub(super) fn is_clearly_better(one: &Estimate<'_>, other: &Estimate<'_>) -> boo
     one.runs.min(other.runs) >= RUNS_MIN && !lower.is_lower_bound && lower.high * FACTOR + margin < higher.low
 }
 
-/// A line for each column that has lost writes, and one for the others.
+/// A line for each column that has lost writes, and then one for each kind of the others. Empty without faults.
 fn losses(figures: &Figures<'_>) -> Vec<String> {
-    let (mut lines, mut whole, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
-    for (number, column) in figures
+    const NONE: &str = "none";
+    let (mut lines, mut others) = (Vec::new(), Vec::new());
+    if figures
         .columns
         .iter()
-        .enumerate()
-        .filter(|_| !figures.faults.is_empty())
+        .flat_map(|column| &column.runs)
+        .all(|run| run.costs.is_empty())
     {
-        let counts = Vec::from_iter(
-            column
-                .runs
-                .iter()
-                .flat_map(|run| &run.costs)
-                .map(|cost| cost.lost_writes),
-        );
+        return lines;
+    }
+    for (number, column) in figures.columns.iter().enumerate() {
+        let runs = || column.runs.iter().filter(|run| !run.costs.is_empty());
+        let counts = Vec::from_iter(runs().flat_map(|run| &run.costs).map(|cost| cost.lost_writes));
         let lost: u64 = counts.iter().flatten().sum();
         let has_every_row = figures
             .faults
             .iter()
             .all(|row| row.cells[number][LOST_WRITES].is_some());
-        if lost > 0 {
-            let faults = format::count(counts.len(), "fault");
+        let kind = if lost > 0 {
             let losing = counts.iter().filter(|count| **count > Some(0)).count();
-            lines.push(format!(
-                "{}: {} in all, by {losing} of {faults}",
-                column.name,
-                format::grouped(lost)
-            ));
-        } else if has_every_row && counts.iter().all(Option::is_some) {
-            whole.push(column.name.as_str());
+            let (lost, faults) = (format::grouped(lost), format::count(counts.len(), "fault"));
+            lines.push(format!("{}: {lost} in all, by {losing} of {faults}", column.name));
+            continue;
+        } else if counts.iter().all(Option::is_none) {
+            "not measured"
+        } else if !has_every_row || counts.contains(&None) {
+            "none seen, but not counted for every fault"
+        } else if runs().all(Measured::has_only_fresh_keys) {
+            NONE
         } else {
-            unknown.push(column.name.as_str());
-        }
+            "none seen, but overwritten writes cannot be counted"
+        };
+        others.push((kind, column.name.as_str()));
     }
-    if whole.len() == figures.columns.len() {
+    if lines.is_empty() && others.iter().all(|(kind, _)| *kind == NONE) {
         return vec!["none, by any store".to_owned()];
     }
-    for (what, names) in [
-        ("none", whole),
-        ("none seen, but not counted for every fault", unknown),
-    ] {
-        lines.extend((!names.is_empty()).then(|| format!("{}: {what}", names.join(", "))));
-    }
+    let kinds = repeats::grouped(others, |(kind, _)| *kind).into_iter();
+    lines.extend(kinds.map(|same| {
+        format!(
+            "{}: {}",
+            Vec::from_iter(same.iter().map(|(_, name)| *name)).join(", "),
+            same[0].0
+        )
+    }));
     lines
 }

@@ -44,13 +44,21 @@ impl SideBySide {
         let mut all = SideBySide::default();
         for directory in directories {
             let Some(bench) = Bench::read(directory)? else {
-                all.columns.push(Column::read(directory)?);
+                all.columns.extend(Column::read(directory)?);
                 continue;
             };
             for column in &bench.columns {
                 all.columns.push(Column::of_bench(directory, &bench, column)?);
             }
             if directories.len() == 1 {
+                // It may have gone on on another machine.
+                let unequal = all
+                    .columns
+                    .iter()
+                    .flat_map(|column| unequal_among(column.runs.iter()));
+                all.forced = unequal
+                    .map(|(run, difference)| format!("the runs differ: {difference} (in {run})"))
+                    .collect();
                 (all.method, all.command) = (bench.method, bench.command);
             }
         }
@@ -114,27 +122,7 @@ impl SideBySide {
 
     /// The differences in load or machine between runs whose figures would be shown together.
     pub fn unequal_conditions(&self) -> Vec<(String, Difference)> {
-        let runs = self.columns.iter().flat_map(|column| &column.runs);
-        let runs = Vec::from_iter(runs.filter(|run| run.is_complete()));
-        let mut unequal: Vec<(String, Difference)> = Vec::new();
-        for run in &runs {
-            let first = runs
-                .iter()
-                .find(|first| first.scenario() == run.scenario())
-                .unwrap_or(run);
-            for difference in differences(&first.conditions, &run.conditions) {
-                let is_new = unequal.iter().all(|(_, known)| known.what != difference.what);
-                // The rate is the axis of a sweep.
-                let is_axis = run.scenario().is_none()
-                    && ["rate", "arrivals"]
-                        .iter()
-                        .any(|axis| difference.what.starts_with(axis));
-                if difference.blocks && is_new && !is_axis && !is_of_store(&difference.what) {
-                    unequal.push((run.folder.display().to_string(), difference));
-                }
-            }
-        }
-        unequal
+        unequal_among(self.columns.iter().flat_map(|column| &column.runs))
     }
 
     /// Adds a note on each of the conditions in spite of which the runs are shown together.
@@ -174,6 +162,30 @@ impl SideBySide {
         }
         Ok(())
     }
+}
+
+/// Each difference in load or machine, with the first run that has it.
+fn unequal_among<'a>(runs: impl Iterator<Item = &'a Measured>) -> Vec<(String, Difference)> {
+    let runs = Vec::from_iter(runs.filter(|run| run.is_complete()));
+    let mut unequal: Vec<(String, Difference)> = Vec::new();
+    for run in &runs {
+        let first = runs
+            .iter()
+            .find(|first| first.scenario() == run.scenario())
+            .unwrap_or(run);
+        for difference in differences(&first.conditions, &run.conditions) {
+            let is_new = unequal.iter().all(|(_, known)| known.what != difference.what);
+            // The rate is the axis of a sweep.
+            let is_axis = run.scenario().is_none()
+                && ["rate", "arrivals"]
+                    .iter()
+                    .any(|axis| difference.what.starts_with(axis));
+            if difference.blocks && is_new && !is_axis && !is_of_store(&difference.what) {
+                unequal.push((run.folder.display().to_string(), difference));
+            }
+        }
+    }
+    unequal
 }
 
 /// Whether a condition says what was tested or demanded, and not with which load or on which machine.

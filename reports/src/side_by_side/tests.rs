@@ -29,7 +29,7 @@ fn manifest(kind: RunKind, store: &str, settings: &[&str]) -> Manifest {
         binary_sha256: None,
         machine: Machine::default(),
         nodes: Vec::new(),
-        configuration: json!({ "cluster": { "target": store, "store": { "name": store, "settings": settings } } }),
+        configuration: json!({ "cluster": { "target": store, "store": { "name": store, "settings": settings } }, "workload": { "fresh_keys": "100%" } }),
         partial: false,
     }
 }
@@ -278,4 +278,33 @@ fn columns_of_one_store_are_named_by_what_differs_and_a_column_has_one_store() {
         all.text()
     );
     assert!(!all.page(None).contains("<2>") && !all.markdown().contains("<2>"));
+}
+
+#[test]
+fn the_losses_of_random_faults_are_named_although_they_have_no_row() {
+    let runs = ["one", "another"].map(|name| {
+        let mut run = faulted("a", &[(100, 25)], |_| {});
+        run.costs[0].planned_fault = name.into();
+        run
+    });
+    let all = side_by_side([runs.into()]);
+    assert_eq!(answered(&all), ["a: 50 in all, by 2 of 2 faults"]);
+    assert!(all.text().contains("no row for 2 faults"));
+}
+
+#[test]
+fn a_load_that_overwrites_its_keys_cannot_say_that_none_was_lost() {
+    let overwriting = |run: &mut Run| {
+        if let Some(manifest) = &mut run.manifest {
+            manifest.configuration["workload"]["fresh_keys"] = "50%".into();
+        }
+    };
+    let all = side_by_side([vec![faulted("a", &[(100, 0)], overwriting)], Vec::new()]);
+    assert_eq!(
+        answered(&all),
+        [
+            "a: none seen, but overwritten writes cannot be counted",
+            "1: not measured"
+        ]
+    );
 }

@@ -44,7 +44,11 @@ pub(crate) struct Observed<'a> {
 impl Observed<'_> {
     /// The cost of each fault, without its description.
     pub(crate) fn costs(&self) -> Vec<FaultCost> {
-        let (writes, reads) = (Requests::of(self, false), Requests::of(self, true));
+        let (writes, reads) = (
+            Requests::of(self, |f| f != Function::Read),
+            Requests::of(self, |f| f == Function::Read),
+        );
+        let all = Requests::of(self, |_| true);
         let losses = self.losses.unwrap_or_default();
         let blamed = self.blame_all(losses);
         let undone = self.undone_writes(losses, &blamed);
@@ -68,7 +72,13 @@ impl Observed<'_> {
                 .map(|(loss, _)| loss.write.started)
                 .fold(own.from, Nanos::min);
             let lasted = |write: &AckedWrite| undone.get(write) != Some(&number);
-            let without_write = writes.outages(Period { from, ..own }, lasted);
+            // While all clients wait for answers to one kind of request, none of the other kind is even sent.
+            let silences = all.outages(own, |_| true);
+            let without_write = writes.with(
+                writes.outages(Period { from, ..own }, lasted),
+                silences.as_deref(),
+            );
+            let without_read = reads.with(reads.outages(own, |_| true), silences.as_deref());
             let of_shards = Vec::from_iter(self.shard_outages.iter().map(|outage| outage.within(own)));
             let longest_of_shard = of_shards.iter().map(|outage| outage.length()).max().unwrap_or(0);
             let is_at_return = |outage: &&Period| fault.healing.is_some_and(|at| outage.from >= at);
@@ -85,7 +95,7 @@ impl Observed<'_> {
                     .map(|all| total(all.iter().filter(is_at_return))),
                 is_lower_bound: is_unended || self.losses.is_none(),
                 lost_writes: self.losses.map(|_| lost.count() as u64),
-                time_without_read: reads.outages(own, |_| true).as_ref().map(total),
+                time_without_read: without_read.as_ref().map(total),
                 p99: p99.filter(|p99| *p99 < Nanos::MAX),
                 is_p99_infinite: p99 == Some(Nanos::MAX),
             }
@@ -232,7 +242,7 @@ fn content(event: &Event) -> Option<(&str, &str)> {
     }
 }
 
-/// The writes or the reads of the load.
+/// Some requests of the load, such as its writes.
 struct Requests<'a> {
     times: Writes,
     /// Set if the load has groups of clients.
@@ -240,9 +250,8 @@ struct Requests<'a> {
 }
 
 impl<'a> Requests<'a> {
-    fn of(observed: &Observed<'a>, is_read: bool) -> Requests<'a> {
-        let is_meant =
-            |event: &Event| event.process < FIRST_AUXILIARY_PROCESS && (event.f == Function::Read) == is_read;
+    fn of(observed: &Observed<'a>, is_of_kind: fn(Function) -> bool) -> Requests<'a> {
+        let is_meant = |event: &Event| event.process < FIRST_AUXILIARY_PROCESS && is_of_kind(event.f);
         let of_load = observed.events.iter().filter(|event| is_meant(event));
         let before_final_reads =
             of_load.filter(|event| observed.final_reads_from.is_none_or(|from| event.time < from));
@@ -252,6 +261,24 @@ impl<'a> Requests<'a> {
                 .has_groups
                 .then(|| IdleGaps::of(before_final_reads, OUTAGE_MIN)),
         }
+    }
+
+    /// The union of the outages of these requests and the times in which no request at all was served.
+    fn with(&self, own: Option<Vec<Period>>, silences: Option<&[Period]>) -> Option<Vec<Period>> {
+        let silences = silences.unwrap_or_default();
+        if self.times.started.is_empty() || silences.is_empty() {
+            return own;
+        }
+        let mut periods = [&own.unwrap_or_default(), silences].concat();
+        periods.sort_by_key(|period| period.from);
+        periods.dedup_by(|next, last| {
+            let overlaps = next.from < last.until;
+            if overlaps {
+                last.until = last.until.max(next.until);
+            }
+            overlaps
+        });
+        Some(periods)
     }
 
     /// The parts of a period from a pending request to the next acknowledgement that `counts`; `None` if no request was pending in it.
@@ -459,6 +486,21 @@ mod tests {
         });
         let costs = observe(&FAULTS, &Vec::from_iter(events), &[], true);
         assert_eq!(two_numbers(&costs), [(Some(406), Some(0)), (Some(0), Some(0))]);
+    }
+
+    #[test]
+    fn an_outage_in_which_the_only_client_waits_for_a_read_has_no_write_either() {
+        let requests = [
+            (Function::Write, 2900, 2901),
+            (Function::Read, 3000, 5000),
+            (Function::Write, 5001, 5002),
+        ];
+        let events = requests.into_iter().flat_map(|(f, from, until)| {
+            let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::One("v".into()), time * MS);
+            [event(EventKind::Invoke, from), event(EventKind::Ok, until)]
+        });
+        let costs = observe(&FAULTS[..1], &Vec::from_iter(events), &[], false);
+        assert_eq!(two_numbers(&costs), [(Some(2000), Some(0))]);
     }
 
     #[test]

@@ -66,6 +66,9 @@ pub(super) fn with_timeline<T>(
     })
 }
 
+/// A fault that is planned for the end of another one may begin this long before it.
+const OVERLAP_MIN: Nanos = 100_000_000;
+
 /// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
 pub(crate) fn fault_costs(
     scenario: &Scenario,
@@ -112,13 +115,25 @@ pub(crate) fn fault_costs(
         has_groups,
         end: record.load.ended,
     };
-    let costs = observed.costs().into_iter().zip(&record.plan);
-    costs
-        .map(|(cost, planned)| FaultCost {
-            planned_fault: planned.to_string(),
+    let faults = Vec::from_iter(record.windows.iter().zip(&record.plan));
+    let named = |(cost, (window, planned)): (FaultCost, &(&FaultWindow, &PlannedFault))| {
+        // A cost is that of all faults in force, so it must not be read as that of the last one alone.
+        let in_force = faults.iter().filter(|(other, _)| {
+            other.injected.is_some()
+                && other.injecting < window.injecting
+                && other.healing.is_none_or(|at| at > window.injecting + OVERLAP_MIN)
+        });
+        let during = Vec::from_iter(in_force.map(|(_, other)| other.to_string())).join(" and ");
+        FaultCost {
+            planned_fault: if during.is_empty() {
+                planned.to_string()
+            } else {
+                format!("{planned}, during {during}")
+            },
             ..cost
-        })
-        .collect()
+        }
+    };
+    observed.costs().into_iter().zip(&faults).map(named).collect()
 }
 
 /// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.

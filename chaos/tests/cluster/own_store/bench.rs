@@ -68,6 +68,33 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     // Only the missing store is left.
     assert!(bench("1", &[], 1).contains("2 measurements on 2 stores"));
     assert!(bench("1", &["--with", "loses=1"], 2).contains("holds another benchmark"));
+    fs::write(&scenario, SCENARIO.replace("100/s", "200/s")).unwrap();
+    assert!(bench("1", &[], 2).contains("holds another benchmark"));
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
+    let scratch = Scratch::new();
+    let mut command = chaos(&[
+        "bench",
+        "--rounds=1",
+        "--rates=100",
+        "--probe-length=1s",
+        "--out",
+        &scratch.out().display().to_string(),
+    ]);
+    command.args([
+        "--scenario",
+        &scratch.write(SCENARIO),
+        "--nodes=1",
+        "--with",
+        "snapshot-entries=5000",
+    ]);
+    let said = printed(&command.output().unwrap(), 0);
+    assert!(said.contains("settings: snapshot-entries=5000, 1 node"), "{said}");
+    let sweep = fs::read_to_string(scratch.out().join("1-raft/sweep/1/results.html")).unwrap();
+    assert!(sweep.contains("--snapshot-entries=5000, 1 node"));
     scratch.wait_until_gone();
 }
 
@@ -83,6 +110,10 @@ fn a_benchmark_refuses_bad_input_before_it_starts() {
         (
             &["--target", "etcd", "--programs", "nowhere"],
             "no such directory",
+        ),
+        (
+            &["--scenario", "leader-kill", "--scenario", "two-of-five"],
+            "choose one with --nodes",
         ),
         (&["--scenario", "leader-kil"], "did you mean `leader-kill`?"),
     ] {

@@ -27,6 +27,9 @@ pub(in super::super) struct TargetArgs {
     /// URL such as etcd://HOST:PORT,…; raft:// starts a local cluster.
     #[arg(long, value_name = "URL", long_help = target_help())]
     target: Option<Endpoints>,
+    /// Number of nodes of a local cluster [default: 3].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=9), hide_short_help = true)]
+    pub(in super::super) nodes: Option<u8>,
     /// Extra argument for every node of a local cluster; repeatable.
     #[arg(
         long = "node-arg",

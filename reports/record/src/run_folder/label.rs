@@ -7,12 +7,14 @@ use serde_json::Value;
 
 use super::{Manifest, NodeInfo};
 
+const USUAL_NODES: u64 = 3;
+
 /// A store, its version, and its settings that are not its maker's defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Label {
     /// `redis 7.0.15`, or `raft 0.3.0, simulated`.
     pub store: String,
-    /// `appendonly=yes`: those of the user, and then those of the store file.
+    /// `appendonly=yes`: those of the user, those of the store file, and an unusual number of nodes.
     pub settings: Vec<String>,
 }
 
@@ -49,7 +51,7 @@ impl Label {
         let recorded = cluster["store"]["settings"]
             .as_array()
             .or(of_load["settings"].as_array());
-        let settings = match recorded {
+        let mut settings: Vec<String> = match recorded {
             Some(settings) => settings.iter().map(text).collect(),
             // An older run has only those of the user.
             None => {
@@ -59,6 +61,12 @@ impl Label {
                     .collect()
             }
         };
+        let nodes = cluster["nodes"].as_u64().or(of_load["nodes"].as_u64());
+        settings.extend(
+            nodes
+                .filter(|nodes| *nodes != USUAL_NODES)
+                .map(|nodes| crate::format::count(nodes, "node")),
+        );
         Some(Label { store, settings })
     }
 }

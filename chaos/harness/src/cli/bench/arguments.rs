@@ -19,7 +19,7 @@ Examples:
   # go on after an interruption: the same command, with its directory
   chaos bench --target etcd --target nats --out DIR
 
-The exit code is that of the gravest run, and at least 5 if something could not be measured.";
+The exit code is that of the gravest run. A measurement that has failed counts as a run with the exit code 5.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]

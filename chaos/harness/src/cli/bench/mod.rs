@@ -73,7 +73,7 @@ fn record(arguments: &BenchArgs, plan: &Plan<'_>) -> Result<Bench, String> {
     let steps = |bench: &Bench| Vec::from_iter(bench.columns.iter().map(|column| column.steps.clone()));
     if steps(&earlier) != steps(&new) || arguments.seed.is_some_and(|seed| seed != earlier.seed) {
         return Err(format!(
-            "error: {} holds another benchmark. Name a new directory, or go on with its options: {}",
+            "error: {} holds another benchmark. Name a new directory, or go on with its options and unchanged files: {}",
             out.display(),
             reports::shell_command(&earlier.command)
         ));
@@ -82,6 +82,9 @@ fn record(arguments: &BenchArgs, plan: &Plan<'_>) -> Result<Bench, String> {
     for (column, earlier) in new.columns.iter_mut().zip(earlier.columns) {
         column.finished = earlier.finished;
     }
+    let finished = new.columns.iter().flat_map(|column| column.finished.keys());
+    let rounds = finished.filter_map(|directory| directory.rsplit('/').next()?.parse().ok());
+    new.method = plan.method(rounds.fold(arguments.rounds, u32::max));
     folder_error(out).map_or(Ok(new), Err)
 }
 

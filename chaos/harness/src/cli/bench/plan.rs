@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use edges::secrets::mask_settings;
 use hosts::place::Inventory;
+use record::binary_sha256;
 use record::format::{count, rate};
 use reports::internal::{Bench, BenchColumn};
+use stores::store::setting_flag;
 
 use super::super::selection::{Conditions, select_scenarios};
 use super::arguments::{BenchArgs, Target};
 use crate::scenario::{Scale, Span};
-use crate::store::{Capability, Settings};
+use crate::store::{Capability, Settings, Store, referenced_files};
 
 /// The name of the step that measures latency against throughput.
 const SWEEP: &str = "sweep";
@@ -31,6 +33,8 @@ const FOLLOWER_DOWN: Duration = Duration::from_secs(4);
 /// The steps of each round, and the targets that take turns at each.
 pub(super) struct Plan<'a> {
     arguments: &'a BenchArgs,
+    /// The size of every cluster, if the command or its scenarios name one.
+    nodes: Option<u32>,
     pub(super) steps: Vec<Step>,
     pub(super) columns: Vec<Column<'a>>,
 }
@@ -65,6 +69,8 @@ struct UsualFault {
 pub(super) struct Column<'a> {
     target: &'a Target,
     has_leader: bool,
+    /// A user's store file, and the files beside it that it names.
+    files: Vec<PathBuf>,
     /// The user's settings, and the maker's timeouts.
     settings: Settings,
     /// The `PATH` of its commands, if that differs from ours.
@@ -129,9 +135,11 @@ impl<'a> Plan<'a> {
             length: (arguments.probe_length + WARM_UP) * arguments.rates.len() as u32 + OVERHEAD,
             work: Work::Sweep,
         }));
-        steps.extend(scenarios(arguments)?);
+        let (faults, nodes) = scenarios(arguments)?;
+        steps.extend(faults);
         Ok(Plan {
             arguments,
+            nodes,
             steps,
             columns,
         })
@@ -159,6 +167,12 @@ impl<'a> Plan<'a> {
                         .map(|directory| format!("PATH={}", directory.display())),
                 );
                 words.push(format!("{:?}", step.length));
+                let files = column
+                    .files
+                    .iter()
+                    .map(PathBuf::as_path)
+                    .chain(self.input_of(step));
+                words.extend(files.filter_map(|file| binary_sha256(file).ok()));
                 (step.name.clone(), words)
             });
             BenchColumn {
@@ -181,9 +195,18 @@ impl<'a> Plan<'a> {
             schema: record::SCHEMA_VERSION,
             command: reports::command_line(),
             seed,
-            method: self.method(),
+            method: self.method(self.arguments.rounds),
             rows: self.steps.iter().filter_map(row).collect(),
             columns: self.columns.iter().enumerate().map(column).collect(),
+        }
+    }
+
+    /// The user's file that a step reads. A built-in scenario has no such file.
+    fn input_of<'b>(&'b self, step: &'b Step) -> Option<&'b Path> {
+        match &step.work {
+            Work::Sweep => self.arguments.ycsb.as_deref(),
+            Work::Usual(_) => None,
+            Work::Given(argument) => Some(Path::new(argument)),
         }
     }
 
@@ -218,12 +241,14 @@ impl<'a> Plan<'a> {
             Work::Usual(_) => scenario_file(root, step, column).display().to_string(),
             Work::Given(argument) => argument.clone(),
             Work::Sweep => {
-                let settings = settings
-                    .iter()
-                    .map(|(name, value)| format!("{name}={}", value.replace('%', "%25").replace('&', "%26")));
-                let query =
-                    Vec::from_iter(settings.chain(arguments.nodes.map(|nodes| format!("nodes={nodes}"))))
-                        .join("&");
+                // The URLs of these two have no settings.
+                let takes_flags =
+                    target.store == Store::Raft || (store == "etcd" && !target.store.has_user_file());
+                let (flags, query): (Vec<_>, Vec<_>) = settings.iter().partition(|_| takes_flags);
+                let escaped = |(name, value): (&String, &String)| {
+                    format!("{name}={}", value.replace('%', "%25").replace('&', "%26"))
+                };
+                let query = Vec::from_iter(query.into_iter().map(escaped)).join("&");
                 let scheme = if target.store.has_user_file() { "" } else { "://" };
                 let mut words = vec![
                     SWEEP.to_owned(),
@@ -240,6 +265,12 @@ impl<'a> Plan<'a> {
                     format!("--warmup={}", Span(WARM_UP)),
                     "--repeat=1".to_owned(),
                 ];
+                words.extend(
+                    flags
+                        .iter()
+                        .map(|(name, value)| format!("--node-arg={}", setting_flag(name, value))),
+                );
+                words.extend(self.nodes.map(|nodes| format!("--nodes={nodes}")));
                 words.push(file("ycsb", &arguments.ycsb).unwrap_or_else(|| "--mix=put=1,get=1".to_owned()));
                 return words;
             }
@@ -261,11 +292,12 @@ impl<'a> Plan<'a> {
         words
     }
 
-    fn method(&self) -> Vec<String> {
+    pub(super) fn method(&self, rounds: u32) -> Vec<String> {
         let arguments = self.arguments;
         let mut method = vec![format!(
-            "The stores took turns in {}. Each measurement had a new cluster, and nothing ran beside it.",
-            count(arguments.rounds, "round")
+            "The stores took turns in {}. Each measurement had a new cluster of {}, and no other measurement ran beside it.",
+            count(rounds, "round"),
+            count(self.nodes.unwrap_or(3), "node")
         )];
         method.push(if arguments.on.is_some() {
             "Throughput was not measured, since a sweep starts its nodes on the machine of the load.".to_owned()
@@ -284,7 +316,12 @@ impl<'a> Plan<'a> {
              were read back in the end. An isolated leader could still be reached by the clients."
                 .to_owned()
         }));
-        method.push("Each store had its maker's timeouts, unless its settings name others.".to_owned());
+        method.push(
+            "Each built-in store had its maker's timeouts, unless its settings name others.".to_owned(),
+        );
+        method.extend(self.columns.iter().any(|column| !column.files.is_empty()).then(|| {
+            "The store of a store file had the timeouts that the file gives it, but for those that it marks with `restore`.".to_owned()
+        }));
         method.push(
             "The clients are Whitewater's own, and find the leader as the usual drivers do. If every node accepts writes, they ask the nodes \
              in turn, and skip one that does not answer. Otherwise they stay with a node until it refuses them or does not answer. Those \
@@ -301,7 +338,8 @@ fn scenario_file(root: &Path, step: &Step, column: &Column<'_>) -> PathBuf {
     root.join(SCENARIOS).join(format!("{}{variant}.yaml", step.name))
 }
 
-fn scenarios(arguments: &BenchArgs) -> Result<Vec<Step>, String> {
+/// The steps with faults, and their number of nodes.
+fn scenarios(arguments: &BenchArgs) -> Result<(Vec<Step>, Option<u32>), String> {
     if arguments.scenarios.is_empty() {
         let of_leader = |step, verb| UsualFault {
             step,
@@ -326,7 +364,10 @@ fn scenarios(arguments: &BenchArgs) -> Result<Vec<Step>, String> {
         } else {
             faults.len()
         };
-        return Ok(faults.into_iter().take(possible).map(Step::usual).collect());
+        return Ok((
+            faults.into_iter().take(possible).map(Step::usual).collect(),
+            arguments.nodes,
+        ));
     }
     let scale = Scale {
         nodes: arguments.nodes,
@@ -342,6 +383,20 @@ fn scenarios(arguments: &BenchArgs) -> Result<Vec<Step>, String> {
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
+    // A column has one label, so all its steps need the same cluster.
+    let nodes = selected.first().map(|first| first.scenario.cluster.nodes.value);
+    for one in &selected {
+        let problem = if one.label != one.scenario.name.to_string() {
+            "another scenario has the same `name`; give each its own"
+        } else if !one.scenario.cluster.with.is_empty() {
+            "`cluster.with` would not hold for the other measurements; move its settings to --with"
+        } else if Some(one.scenario.cluster.nodes.value) != nodes {
+            "it has another number of nodes than the first scenario; choose one with --nodes"
+        } else {
+            continue;
+        };
+        return Err(format!("error: --scenario {}: {problem}", one.source));
+    }
     let steps = selected.into_iter().map(|selected| Step {
         name: if selected.label == SWEEP {
             format!("{SWEEP}-scenario")
@@ -351,7 +406,7 @@ fn scenarios(arguments: &BenchArgs) -> Result<Vec<Step>, String> {
         length: selected.scenario.duration.0 + OVERHEAD,
         work: Work::Given(selected.source.to_string()),
     });
-    Ok(steps.collect())
+    Ok((steps.collect(), nodes))
 }
 
 impl<'a> Column<'a> {
@@ -381,8 +436,15 @@ impl<'a> Column<'a> {
             let all = [first].into_iter().chain(std::env::split_paths(&rest));
             std::env::join_paths(all).map_err(|error| refuse(&error.to_string()))
         });
+        let files = store.user_file().into_iter().flat_map(|file| {
+            let named = referenced_files(file, &settings, &[])
+                .into_iter()
+                .map(|path| file.here().join(path));
+            named.chain([file.path.clone()])
+        });
         Ok(Column {
             target,
+            files: files.filter(|path| path.is_file()).collect(),
             has_leader: store.offers(Capability::Leader),
             settings,
             search_path: search_path.transpose()?,
