@@ -253,7 +253,7 @@ fn stores_and_settings_may_differ_but_not_load_or_machine() {
         unequal(|manifest| manifest.configuration["cluster"]["with"] = json!({ "sync": "no" })).is_empty()
     );
     assert_eq!(
-        unequal(|manifest| manifest.configuration["workload"] = json!({ "clients": 9 })),
+        unequal(|manifest| manifest.configuration["workload"]["clients"] = json!(9)),
         ["clients"]
     );
     assert_eq!(unequal(|manifest| manifest.machine.cores = Some(64)), ["cores"]);

@@ -50,8 +50,19 @@ impl Observed<'_> {
         );
         let all = Requests::of(self, |_| true);
         let losses = self.losses.unwrap_or_default();
-        let blamed = self.blame_all(losses);
-        let undone = self.undone_writes(losses, &blamed);
+        let acked = if losses.is_empty() {
+            Vec::new()
+        } else {
+            self.acked_writes()
+        };
+        let survivors = Vec::from_iter(
+            acked
+                .iter()
+                .filter(|one| one.is_read_back)
+                .map(|one| one.write.acked),
+        );
+        let blamed = Vec::from_iter(losses.iter().map(|loss| self.blame(loss, &survivors)));
+        let undone = undone_writes(&acked, losses, &blamed);
         let cost = |(number, fault): (usize, &FaultWindow)| {
             let next = self
                 .faults
@@ -112,29 +123,12 @@ impl Observed<'_> {
             .collect()
     }
 
-    /// The number of the fault for each loss. A node may go on losing writes after the healing, so a series stays with its first fault,
-    /// unless the manual names another.
-    fn blame_all(&self, losses: &[Loss]) -> Vec<usize> {
-        let mut blamed = Vec::from_iter(losses.iter().map(|loss| self.blame(loss)));
-        let mut order = Vec::from_iter(0..losses.len());
-        order.sort_by_key(|number| losses[*number].write.acked);
-        for pair in order.windows(2) {
-            let (before, loss) = (&losses[pair[0]], &losses[pair[1]]);
-            let is_in_series = loss.write.acked - before.write.acked <= LOSS_GAP_MAX;
-            let is_before_own_fault = self
-                .faults
-                .get(blamed[pair[1]])
-                .is_some_and(|own| own.injecting > loss.write.acked);
-            if loss.allowed_at.is_none() && is_in_series && is_before_own_fault {
-                blamed[pair[1]] = blamed[pair[0]];
-            }
-        }
-        blamed
-    }
-
-    /// The number of the fault that a loss counts for. A history does not show when a write has vanished, so that is the first fault that
-    /// may lose it; or else the one in force at its acknowledgement, the next one, or the last.
-    fn blame(&self, loss: &Loss) -> usize {
+    /// The number of the fault that a loss counts for. A history does not show when a write has vanished, so that is the first of these:
+    /// the fault at which the manual allows the loss; the one in force at the acknowledgement; one that came before any later write
+    /// survived, and may have rolled the store back; the last one before the acknowledgement. `survivors` are the times at which the writes
+    /// that were read back were acknowledged.
+    fn blame(&self, loss: &Loss, survivors: &[Nanos]) -> usize {
+        let acked = loss.write.acked;
         let injected = || {
             self.faults
                 .iter()
@@ -145,63 +139,48 @@ impl Observed<'_> {
             let begun = injected().filter(|(_, fault)| fault.injecting <= time);
             begun.max_by_key(|(_, fault)| fault.injecting)
         };
-        let unhealed = injected().filter(|(_, fault)| fault.healed.is_none_or(|at| at >= loss.write.acked));
+        let in_force = last_until(acked).filter(|(_, fault)| fault.healed.is_none_or(|at| at >= acked));
+        let next_survivor = survivors
+            .get(survivors.partition_point(|at| *at <= acked))
+            .unwrap_or(&Nanos::MAX);
+        let rollbacks = injected().filter(|(_, fault)| (acked..*next_survivor).contains(&fault.injecting));
         let blamed = (loss.allowed_at.and_then(last_until))
-            .or(unhealed.min_by_key(|(_, fault)| fault.injecting))
-            .or(last_until(Nanos::MAX));
+            .or(in_force)
+            // A pause destroys no state, so it is the least likely of them.
+            .or(rollbacks.min_by_key(|(_, fault)| (fault.kind == "pause", fault.injecting)))
+            .or(last_until(acked))
+            .or(injected().min_by_key(|(_, fault)| fault.injecting));
         blamed.map_or(0, |(number, _)| number)
     }
 
-    /// The writes that did not last, each with the number of its fault. Beside the lost ones, these are the writes that their node has
-    /// acknowledged between two of them, and that were overwritten before a final read could miss them.
-    fn undone_writes(&self, losses: &[Loss], blamed: &[usize]) -> HashMap<AckedWrite, usize> {
-        let mut undone = HashMap::new();
-        if losses.is_empty() {
-            return undone;
-        }
-        let lost = losses.iter().map(|loss| (loss.process, loss.write.acked));
-        let lost: HashMap<(u64, Nanos), usize> = lost.zip(blamed.iter().copied()).collect();
+    /// All acknowledged writes, in the order of their acknowledgements.
+    fn acked_writes(&self) -> Vec<Acked<'_>> {
         let is_final = |event: &&Event| {
             event.f == Function::Read && self.final_reads_from.is_some_and(|from| event.time >= from)
         };
         let read_back: HashSet<(&str, &str)> =
             self.events.iter().filter(is_final).filter_map(content).collect();
-        let mut invoked: HashMap<u64, &Event> = HashMap::new();
-        // By node: its last lost write, and the writes after it. A write that was read back ends the series.
-        let mut series: HashMap<Option<&str>, Vec<AckedWrite>> = HashMap::new();
+        let (mut invoked, mut acked) = (HashMap::new(), Vec::new());
         for event in self.events.iter().filter(|event| event.f != Function::Read) {
             if event.kind == EventKind::Invoke {
                 invoked.insert(event.process, event);
-                continue;
-            }
-            let Some(invoke) = invoked
+            } else if let Some(invoke) = invoked
                 .remove(&event.process)
                 .filter(|_| event.kind == EventKind::Ok)
-            else {
-                continue;
-            };
-            let write = AckedWrite {
-                started: invoke.time,
-                acked: event.time,
-            };
-            let series = series.entry(event.node.as_deref()).or_default();
-            if series
-                .first()
-                .is_some_and(|last_lost| write.acked.saturating_sub(last_lost.acked) > LOSS_GAP_MAX)
             {
-                series.clear();
-            }
-            if let Some(fault) = lost.get(&(event.process, event.time)) {
-                let between = series.drain(..).skip(1);
-                undone.extend(between.chain([write]).map(|write| (write, *fault)));
-                series.push(write);
-            } else if content(invoke).is_some_and(|written| read_back.contains(&written)) {
-                series.clear();
-            } else if !series.is_empty() {
-                series.push(write);
+                acked.push(Acked {
+                    process: event.process,
+                    node: event.node.as_deref(),
+                    write: AckedWrite {
+                        started: invoke.time,
+                        acked: event.time,
+                    },
+                    is_read_back: content(invoke).is_some_and(|written| read_back.contains(&written)),
+                });
             }
         }
-        undone
+        acked.sort_by_key(|one| one.write.acked);
+        acked
     }
 
     /// The p99 of the intervals in which a fault was in force; `Nanos::MAX` if it is that of an operation that did not succeed.
@@ -232,6 +211,42 @@ impl Observed<'_> {
         }
         succeeded.at_rank(supported_rank(P99, count)?)
     }
+}
+
+/// An acknowledged write of the history.
+struct Acked<'a> {
+    process: u64,
+    node: Option<&'a str>,
+    write: AckedWrite,
+    is_read_back: bool,
+}
+
+/// The writes that did not last, each with the number of its fault. Beside the lost ones, these are the writes that their node has
+/// acknowledged between two of them, and that were overwritten before a final read could miss them.
+fn undone_writes(acked: &[Acked<'_>], losses: &[Loss], blamed: &[usize]) -> HashMap<AckedWrite, usize> {
+    let lost = losses.iter().map(|loss| (loss.process, loss.write.acked));
+    let lost: HashMap<(u64, Nanos), usize> = lost.zip(blamed.iter().copied()).collect();
+    let mut undone = HashMap::new();
+    // By node: its last lost write, and the writes after it. A write that was read back ends the series.
+    let mut series: HashMap<Option<&str>, Vec<AckedWrite>> = HashMap::new();
+    for one in acked {
+        let series = series.entry(one.node).or_default();
+        if one.is_read_back
+            || series
+                .first()
+                .is_some_and(|last_lost| one.write.acked - last_lost.acked > LOSS_GAP_MAX)
+        {
+            series.clear();
+        }
+        if let Some(fault) = lost.get(&(one.process, one.write.acked)) {
+            let between = series.drain(..).skip(1);
+            undone.extend(between.chain([one.write]).map(|write| (write, *fault)));
+            series.push(one.write);
+        } else if !series.is_empty() {
+            series.push(one.write);
+        }
+    }
+    undone
 }
 
 /// The key of an event, and the value that it has read or is to write.
@@ -501,6 +516,21 @@ mod tests {
         });
         let costs = observe(&FAULTS[..1], &Vec::from_iter(events), &[], false);
         assert_eq!(two_numbers(&costs), [(Some(2000), Some(0))]);
+    }
+
+    #[test]
+    fn writes_that_are_lost_after_a_return_count_for_that_fault_if_later_ones_have_survived() {
+        let fate = |at| {
+            if (6000..7000).contains(&at) {
+                Fate::Lost
+            } else {
+                Fate::ReadBack
+            }
+        };
+        assert_eq!(
+            two_numbers(&costs(&FAULTS, 10, fate)),
+            [(Some(1001), Some(100)), (Some(0), Some(0))]
+        );
     }
 
     #[test]

@@ -111,7 +111,7 @@ impl Benchmark<'_> {
             }
             let (step, target) = (
                 self.plan.steps[turn.step].name.clone(),
-                &self.record.columns[turn.column].target,
+                &self.record.columns[turn.column].folder,
             );
             let (round, left) = (turn.round + 1, self.time_for(&turns[number..]));
             print_stderr(&format!(
