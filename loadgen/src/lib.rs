@@ -27,6 +27,7 @@
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
 //! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
 
+mod affinity;
 pub mod agents;
 pub mod cli;
 pub mod compare;

@@ -15,6 +15,7 @@ use stores::wire::{CallError, ConnectRefusal, Options, Security, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
 
+use crate::affinity::Cores;
 use crate::client::{Client, ClientOptions};
 use crate::sampling::Watched;
 use crate::target::{Endpoints, Installed, LocalCluster, LocalOptions, NodeStatus, Target};
@@ -35,6 +36,8 @@ pub(crate) struct SessionOptions {
     pub(crate) client: ClientOptions,
     /// The size of a local cluster, if not the usual one.
     pub(crate) nodes: Option<usize>,
+    /// Whether the generator and a local cluster get different cores.
+    pub(crate) has_dedicated_cores: bool,
     /// Extra arguments for the nodes of a local cluster.
     pub(crate) node_arguments: Vec<String>,
     /// Start even if some nodes do not answer, as long as one does.
@@ -106,6 +109,7 @@ impl Session {
             endpoints,
             client,
             nodes,
+            has_dedicated_cores,
             node_arguments,
             ..
         } = options;
@@ -120,16 +124,26 @@ impl Session {
             if let Some(problem) = local.settings_error(target.as_ref()) {
                 return Err(SessionError::usage(problem));
             }
+            let use_only = |cores: Cores| {
+                let confined = if has_dedicated_cores {
+                    cores.use_only()
+                } else {
+                    Ok(())
+                };
+                confined.map_err(|error| {
+                    SessionError::Environment(format!(
+                        "cannot choose the cores for --dedicated-cores: {error}"
+                    ))
+                })
+            };
+            use_only(Cores::OfNodes)?;
             let cluster = LocalCluster::start(Arc::clone(target), &local)
                 .await
                 .map_err(SessionError::environment)?;
+            use_only(Cores::OfGenerator)?;
             (cluster.endpoints(), Some(cluster))
-        } else if node_arguments.is_empty() && nodes.is_none() {
-            (endpoints.addresses().to_vec(), None)
         } else {
-            let flag = if nodes.is_some() { "--nodes" } else { "--node-arg" };
-            let message = format!("{flag} is for nodes that are started here, and {endpoints} starts none");
-            return Err(SessionError::usage(message));
+            (endpoints.addresses().to_vec(), None)
         };
         let target = match &cluster {
             Some(cluster) => Arc::clone(cluster.target()),

@@ -72,6 +72,7 @@ impl SharedRun {
             endpoints: self.endpoints()?,
             client: self.client.clone(),
             nodes: None,
+            has_dedicated_cores: false,
             node_arguments: Vec::new(),
             allow_unreachable: self.allow_unreachable,
         };

@@ -118,12 +118,7 @@ pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<Shared
             "agents need a --duration, instead of --until-stopped",
         ));
     }
-    if !args.target.node_arguments.is_empty() || args.target.nodes.is_some() {
-        let flag = if args.target.nodes.is_some() {
-            "--nodes"
-        } else {
-            "--node-arg"
-        };
+    if let Some(flag) = args.target.flag_of_local_cluster() {
         return Err(CommandError::usage(format!(
             "{flag} needs a local cluster, and agents do not start one"
         )));

@@ -52,7 +52,7 @@ pub(super) fn manifest(
         tool_version: env!("CARGO_PKG_VERSION").into(),
         commit: git_commit(Path::new(".")),
         binary_sha256: executable.and_then(|path| binary_sha256(&path)).ok(),
-        machine: Machine::probe(data),
+        machine: machine(data),
         nodes,
         configuration,
         partial: true,
@@ -98,6 +98,9 @@ pub(super) fn configuration(
     // Left out by default, so that runs stay comparable with those recorded before the flag existed.
     if args.reads == Reads::Serializable {
         document["reads"] = "serializable".into();
+    }
+    if args.dedicated_cores {
+        document["dedicated_cores"] = true.into();
     }
     if let Some(nodes) = args.nodes {
         document["nodes"] = nodes.into();
@@ -261,6 +264,15 @@ fn write_history(folder: &RunFolder, events: &[Event]) -> Result<(), RecordError
     let mut writer = folder.history_writer()?;
     events.iter().try_for_each(|event| writer.append(event))?;
     writer.finish()
+}
+
+fn machine(data: &Path) -> Machine {
+    let machine = Machine::probe(data);
+    let cores = crate::affinity::cores_at_first().and_then(|cores| cores.try_into().ok());
+    Machine {
+        cores: cores.or(machine.cores),
+        ..machine
+    }
 }
 
 #[cfg(test)]

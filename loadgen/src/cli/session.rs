@@ -29,11 +29,20 @@ pub(super) async fn open_for_cleanup(args: &TargetArgs, timeout: Duration) -> Re
 
 fn options(args: &TargetArgs, timeout: Duration) -> Result<SessionOptions, CommandError> {
     let endpoints = args.endpoints().map_err(CommandError::usage)?;
+    if let Some(flag) = args
+        .flag_of_local_cluster()
+        .filter(|_| !endpoints.wants_local_cluster())
+    {
+        return Err(CommandError::usage(format!(
+            "{flag} is for nodes that are started here, and {endpoints} starts none"
+        )));
+    }
     let client = args.client_options(&endpoints, timeout);
     Ok(SessionOptions {
         client: client.map_err(CommandError::usage)?,
         endpoints,
         nodes: args.nodes.map(usize::from),
+        has_dedicated_cores: args.dedicated_cores,
         node_arguments: args.node_arguments.clone(),
         allow_unreachable: args.allow_unreachable,
     })

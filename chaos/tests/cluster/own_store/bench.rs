@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use reports::record::RunFolder;
+
 use crate::runs::{Scratch, chaos, printed};
 
 const STORE: &str = concat!(
@@ -95,6 +97,20 @@ fn the_sweep_has_the_settings_and_the_size_of_the_runs_with_faults() {
     assert!(said.contains("settings: snapshot-entries=5000, 1 node"), "{said}");
     let sweep = fs::read_to_string(scratch.out().join("1-raft/sweep/1/results.html")).unwrap();
     assert!(sweep.contains("--snapshot-entries=5000, 1 node"));
+    let cores = |run: &str| {
+        RunFolder::open(scratch.out().join(run))
+            .unwrap()
+            .read_manifest()
+            .unwrap()
+            .unwrap()
+            .machine
+            .cores
+    };
+    assert_eq!(
+        cores("1-raft/sweep/1/01-100"),
+        cores("1-raft/paused/1"),
+        "a confined generator still names the whole machine"
+    );
     scratch.wait_until_gone();
 }
 

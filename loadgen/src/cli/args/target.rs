@@ -30,6 +30,9 @@ pub(in super::super) struct TargetArgs {
     /// Number of nodes of a local cluster [default: 3].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=9), hide_short_help = true)]
     pub(in super::super) nodes: Option<u8>,
+    /// Keep a quarter of the cores, and at least one, for the generator, and run a local cluster on the others.
+    #[arg(long, hide_short_help = true)]
+    pub(in super::super) dedicated_cores: bool,
     /// Extra argument for every node of a local cluster; repeatable.
     #[arg(
         long = "node-arg",
@@ -101,6 +104,18 @@ impl fmt::Display for RouteArg {
 }
 
 impl TargetArgs {
+    /// A flag that was given, and that only a local cluster can obey.
+    pub(in super::super) fn flag_of_local_cluster(&self) -> Option<&'static str> {
+        let flags = [
+            ("--node-arg", !self.node_arguments.is_empty()),
+            ("--nodes", self.nodes.is_some()),
+            ("--dedicated-cores", self.dedicated_cores),
+        ];
+        flags
+            .into_iter()
+            .find_map(|(flag, is_given)| is_given.then_some(flag))
+    }
+
     pub(in super::super) fn endpoints(&self) -> Result<Endpoints, InvalidEndpoints> {
         match &self.target {
             Some(target) => Ok(target.clone()),

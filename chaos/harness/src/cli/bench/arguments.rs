@@ -32,7 +32,7 @@ pub(in crate::cli) struct BenchArgs {
     pub(super) rounds: u32,
 
     /// The rates of the sweep, separated by commas.
-    #[arg(long, value_name = "RATES", value_delimiter = ',', default_value = "500,1k,2k,4k,8k,16k,32k", value_parser = rate)]
+    #[arg(long, value_name = "RATES", value_delimiter = ',', default_value = "500,1k,2k,4k,8k,16k,32k,64k", value_parser = rate)]
     pub(super) rates: Vec<f64>,
 
     /// How long the sweep measures each rate.

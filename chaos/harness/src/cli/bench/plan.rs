@@ -264,6 +264,7 @@ impl<'a> Plan<'a> {
                     format!("--duration={}", Span(arguments.probe_length)),
                     format!("--warmup={}", Span(WARM_UP)),
                     "--repeat=1".to_owned(),
+                    "--dedicated-cores".to_owned(),
                 ];
                 words.extend(
                     flags
@@ -305,7 +306,8 @@ impl<'a> Plan<'a> {
             let workload = arguments.ycsb.as_ref().map(|file| format!("the YCSB workload {}", file.display()));
             format!(
                 "Throughput: `loadgen sweep` offered {} for {} each, in an open loop and without proxies, with {}. Latency counts from \
-                 the planned start of an operation. The load and all nodes shared one machine.",
+                 the planned start of an operation. The load and all nodes shared one machine: the load had a quarter of its cores, and at \
+                 least one, and the nodes had the others.",
                 Vec::from_iter(arguments.rates.iter().map(|one| rate(*one))).join(", "),
                 Span(arguments.probe_length),
                 workload.as_deref().unwrap_or("equal shares of writes and reads"),
