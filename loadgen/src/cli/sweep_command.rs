@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, format_nanos, objective, verdict_name};
 use super::{CommandError, INTERRUPTED, units};
-use crate::search::{ProbeVerdict, RATES_MAX, Sweep, geometric, order, sweep_until};
+use crate::search::{ProbeVerdict, RATES_MAX, Sweep, geometric, is_below_saturation, order, sweep_while};
 use crate::threshold::Threshold;
 
 const REPETITIONS_MAX: u64 = 1000;
@@ -39,6 +39,10 @@ pub(super) struct SweepArgs {
     /// Probes per rate; each repetition has a new random order.
     #[arg(long = "repeat", alias = "repetitions", value_parser = clap::value_parser!(u64).range(1..=REPETITIONS_MAX), default_value = "3", value_name = "N", help_heading = "Sweep")]
     repetitions: u64,
+    /// Probe each rate once, from the lowest on, so that no overload affects a lower rate. Ends after two rates in succession of which the
+    /// store has served less than three quarters.
+    #[arg(long, conflicts_with = "repetitions", help_heading = "Sweep")]
+    ascending: bool,
     /// Length of each probe.
     #[arg(short, long, value_parser = units::duration, default_value = "10s", value_name = "DURATION", help_heading = "Sweep")]
     duration: Duration,
@@ -60,11 +64,31 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let limits = args.probes.limits(&args.slo);
     let probed = block_on(async {
         let mut probing = args.probes.prober(&args.slo).await?;
-        let order = order(&args.rates.0, args.repetitions as usize, probing.seed);
+        let mut order = order(
+            &args.rates.0,
+            if args.ascending {
+                1
+            } else {
+                args.repetitions as usize
+            },
+            probing.seed,
+        );
+        if args.ascending {
+            order.sort_by(f64::total_cmp);
+        }
         let stop = stop_signal(first_interrupt()?);
         let mut measured = Vec::new();
         let watch = args.probes.watch(&mut measured);
-        let swept = sweep_until(&mut probing.prober, &order, args.duration, &limits, watch, stop);
+        let goes_on = |probes: &[_]| !args.ascending || is_below_saturation(probes);
+        let swept = sweep_while(
+            &mut probing.prober,
+            &order,
+            args.duration,
+            &limits,
+            watch,
+            stop,
+            goes_on,
+        );
         let result = swept.await;
         probing.end("sweep", result, &measured).await
     })?;
@@ -77,7 +101,7 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let text = if args.probes.json {
         document
     } else {
-        text(result, seed, limits.objectives.is_empty())
+        text(result, seed, limits.objectives.is_empty(), args.ascending)
             + &probed.tally.error_lines()
             + &page.unwrap_or_default()
     };
@@ -108,7 +132,7 @@ fn sweep_json(sweep: &Sweep) -> Value {
     document
 }
 
-fn text(sweep: &Sweep, seed: u64, without_objective: bool) -> String {
+fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -> String {
     let columns = || statistic::percentiles_in(Output::Terminal);
     let cell = |text: &str| format!(" {text:>9}");
     let labels: String = columns().map(|(statistic, _)| cell(statistic.label)).collect();
@@ -150,8 +174,9 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool) -> String {
         ""
     };
     lines.push(format!(
-        "{} in shuffled order, seed {seed}{suffix}",
-        reports::count(sweep.probes.len(), "probe")
+        "{} in {} order, seed {seed}{suffix}",
+        reports::count(sweep.probes.len(), "probe"),
+        if is_ascending { "ascending" } else { "shuffled" }
     ));
     lines.join("\n") + "\n"
 }

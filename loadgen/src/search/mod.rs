@@ -42,6 +42,7 @@ pub use probe::{
     Purpose, backlog_growth, judge,
 };
 pub use sweep::{RATES_MAX, Sweep, SweepPoint, geometric, knee, order, sweep, sweep_until};
+pub(crate) use sweep::{is_below_saturation, sweep_while};
 
 #[doc(hidden)]
 pub use crate::compat::search::*;

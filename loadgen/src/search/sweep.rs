@@ -112,8 +112,29 @@ pub async fn sweep_until<P: Prober>(
     order: &[f64],
     length: Duration,
     limits: &Limits,
+    watch: impl FnMut(Step<'_>),
+    stop: impl Future<Output = ()>,
+) -> Result<Sweep, P::Error> {
+    sweep_while(prober, order, length, limits, watch, stop, |_| true).await
+}
+
+/// Whether a higher rate may show more: the store has served three quarters of one of the last two rates.
+pub(crate) fn is_below_saturation(probes: &[ProbeRecord]) -> bool {
+    let is_saturated = |probe: &ProbeRecord| probe.achieved_rate < probe.rate * 0.75;
+    !probes
+        .last_chunk::<2>()
+        .is_some_and(|last| last.iter().all(is_saturated))
+}
+
+/// Like [`sweep_until`], but also ends when the probes so far are no reason to go on.
+pub(crate) async fn sweep_while<P: Prober>(
+    prober: &mut P,
+    order: &[f64],
+    length: Duration,
+    limits: &Limits,
     mut watch: impl FnMut(Step<'_>),
     stop: impl Future<Output = ()>,
+    goes_on: impl Fn(&[ProbeRecord]) -> bool,
 ) -> Result<Sweep, P::Error> {
     let mut probes = Vec::with_capacity(order.len());
     let purpose = Purpose::Sweep;
@@ -127,6 +148,9 @@ pub async fn sweep_until<P: Prober>(
             let record = ProbeRecord::new(purpose, rate, prober.probe(rate, length).await?, limits);
             watch(Step::Ended(&record));
             probes.push(record);
+            if !goes_on(&probes) {
+                break;
+            }
         }
         Ok(())
     };

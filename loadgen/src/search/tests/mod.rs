@@ -512,6 +512,23 @@ fn only_significant_growth_of_a_backlog_counts() {
 }
 
 #[test]
+fn an_ascending_sweep_ends_after_two_rates_beyond_the_capacity() {
+    let mut server = Server::new(2000.0, true, seed());
+    let (rates, limits) = ([500.0, 1000.0, 4000.0, 8000.0, 16_000.0], config(30).limits);
+    let (length, never) = (Duration::from_secs(5), std::future::pending());
+    let Ok(sweep) = poll_ready(sweep_while(
+        &mut server,
+        &rates,
+        length,
+        &limits,
+        |_| {},
+        never,
+        is_below_saturation,
+    ));
+    assert_eq!((sweep.probes.len(), sweep.interrupted), (4, false));
+}
+
+#[test]
 fn a_sweep_gives_a_sorted_curve_and_its_knee() {
     let rates = geometric(200.0, 1900.0, 9);
     let order = order(&rates, 3, seed());

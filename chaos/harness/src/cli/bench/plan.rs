@@ -73,6 +73,8 @@ pub(super) struct Column<'a> {
     files: Vec<PathBuf>,
     /// The user's settings, and the maker's timeouts.
     settings: Settings,
+    /// The same for a sweep, whose nodes may lack the parts that fail over.
+    sweep_settings: Settings,
     /// The `PATH` of its commands, if that differs from ours.
     pub(super) search_path: Option<OsString>,
 }
@@ -148,17 +150,19 @@ impl<'a> Plan<'a> {
     /// The record before the first step.
     pub(super) fn record(&self, seed: u64) -> Bench {
         let column = |(number, column): (usize, &Column<'_>)| {
-            let (target, settings) = (
-                column.target.store.to_string(),
-                mask_settings(column.settings.clone()),
-            );
+            let target = column.target.store.to_string();
             let name = Path::new(&target)
                 .file_stem()
                 .unwrap_or_default()
                 .to_string_lossy()
                 .into_owned();
             let steps = self.steps.iter().map(|step| {
-                let mut words = self.words(step, column, &settings, Path::new(""));
+                let mut words = self.words(
+                    step,
+                    column,
+                    &mask_settings(column.settings_for(step).clone()),
+                    Path::new(""),
+                );
                 words.extend(
                     column
                         .target
@@ -228,7 +232,7 @@ impl<'a> Plan<'a> {
 
     /// The arguments of `loadgen` or `chaos` for a step, without seed and directory.
     pub(super) fn command(&self, step: &Step, column: &Column<'_>, root: &Path) -> Vec<String> {
-        self.words(step, column, &column.settings, root)
+        self.words(step, column, column.settings_for(step), root)
     }
 
     fn words(&self, step: &Step, column: &Column<'_>, settings: &Settings, root: &Path) -> Vec<String> {
@@ -263,7 +267,7 @@ impl<'a> Plan<'a> {
                     ),
                     format!("--duration={}", Span(arguments.probe_length)),
                     format!("--warmup={}", Span(WARM_UP)),
-                    "--repeat=1".to_owned(),
+                    "--ascending".to_owned(),
                     "--dedicated-cores".to_owned(),
                 ];
                 words.extend(
@@ -305,7 +309,7 @@ impl<'a> Plan<'a> {
         } else {
             let workload = arguments.ycsb.as_ref().map(|file| format!("the YCSB workload {}", file.display()));
             format!(
-                "Throughput: `loadgen sweep` offered {} for {} each, in an open loop and without proxies, with {}. Latency counts from \
+                "Throughput: `loadgen sweep` offered {} for {} each, until the store was saturated, in an open loop and without proxies, with {}. Latency counts from \
                  the planned start of an operation. The load and all nodes shared one machine: the load had a quarter of its cores, and at \
                  least one, and the nodes had the others.",
                 Vec::from_iter(arguments.rates.iter().map(|one| rate(*one))).join(", "),
@@ -412,6 +416,14 @@ fn scenarios(arguments: &BenchArgs) -> Result<(Vec<Step>, Option<u32>), String> 
 }
 
 impl<'a> Column<'a> {
+    fn settings_for(&self, step: &Step) -> &Settings {
+        if step.is_sweep() {
+            &self.sweep_settings
+        } else {
+            &self.settings
+        }
+    }
+
     fn new(target: &'a Target, is_elsewhere: bool) -> Result<Column<'a>, String> {
         let store = target
             .store
@@ -422,6 +434,11 @@ impl<'a> Column<'a> {
             .map(|file| file.restored_defaults())
             .unwrap_or_default();
         settings.extend(target.with.iter().cloned());
+        let mut sweep_settings = store
+            .file()
+            .map(|file| file.for_load().restored_defaults())
+            .unwrap_or_default();
+        sweep_settings.extend(target.with.iter().cloned());
         if let Some(problem) = store.settings_error(&settings) {
             return Err(format!("error: --target {}: {problem}", target.store));
         }
@@ -449,6 +466,7 @@ impl<'a> Column<'a> {
             files: files.filter(|path| path.is_file()).collect(),
             has_leader: store.offers(Capability::Leader),
             settings,
+            sweep_settings,
             search_path: search_path.transpose()?,
         })
     }
