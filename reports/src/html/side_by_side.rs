@@ -128,7 +128,7 @@ fn fault_row(figures: &Figures<'_>, row: &FaultRow<'_>, links: RunLinks<'_>) -> 
     };
     html! {
         tr {
-            th scope="row" { (figures.name_of(row)) @if is_narrow { div.muted.small { "time without a write; lost writes" } } }
+            th scope="row" { (figures.name_of(row)) @if is_narrow { div.muted.small { "time without a write" } } }
             @for cell in &row.cells {
                 td.loses[cell[LOST_WRITES].is_some_and(|lost| lost.high > 0.0)] {
                     div { (links.figure(cell[WITHOUT_WRITE], outage)) }

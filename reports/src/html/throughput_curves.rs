@@ -9,7 +9,7 @@ use super::side_by_side::RunLinks;
 use crate::side_by_side::{Estimate, Figures, Speed};
 
 const TOP: f64 = 8.0;
-const HEIGHT: f64 = 150.0;
+const HEIGHT: f64 = 135.0;
 const BOTTOM: f64 = TOP + HEIGHT;
 /// The number of colours in the style sheet.
 const COLOURS: usize = 8;

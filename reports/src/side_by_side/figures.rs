@@ -20,7 +20,7 @@ pub(crate) struct Figures<'a> {
 pub(crate) struct Speed<'a> {
     /// By offered rate.
     pub(crate) points: Vec<Point<'a>>,
-    /// The highest throughput of any point. It is a lower bound unless the store has fallen behind at some rate.
+    /// The highest throughput at any rate. It is a lower bound unless the store has fallen behind at some rate.
     pub(crate) peak: Option<Estimate<'a>>,
 }
 
@@ -185,10 +185,20 @@ impl<'a> Speed<'a> {
         let is_saturated = points
             .last()
             .is_some_and(|last| !last.has_kept_up || last.offered.is_none());
-        let peak = points
-            .iter()
-            .map(|point| point.throughput)
-            .max_by(|one, other| one.median.total_cmp(&other.median));
+        // Repeated sweeps may have ended at different rates, so each has a peak of its own.
+        let sweeps = repeats::grouped(&probes, |(_, run)| run.folder.parent());
+        let peaks = sweeps.iter().filter_map(|sweep| {
+            let throughputs = sweep.iter().map(|(probe, run)| (probe.throughput, *run));
+            throughputs.max_by(|one, other| one.0.total_cmp(&other.0))
+        });
+        let peak = if sweeps.len() > 1 && points.len() > 1 {
+            Estimate::of(peaks, ThresholdUnit::PerSecond)
+        } else {
+            points
+                .iter()
+                .map(|point| point.throughput)
+                .max_by(|one, other| one.median.total_cmp(&other.median))
+        };
         Speed {
             peak: peak.map(|peak| Estimate {
                 is_lower_bound: !is_saturated,
