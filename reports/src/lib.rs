@@ -58,13 +58,14 @@ pub mod internal {
     pub use crate::cli::compare::page_of_comparison;
     pub use crate::cli::findings::{Finding, FindingKind, findings_between, findings_in};
     pub use crate::cli::results::{ResultArgs, Results, append_markdown, open_output};
+    pub use crate::cli::sides::{columns_of, deciding_checks_of, for_people, read_columns, wants_columns};
     pub use crate::formats::comparison::comparison_markdown;
-    pub use crate::html::render_hunt_in;
-    pub use crate::html::{GalleryJudgement, render_check, render_judged_gallery};
+    pub use crate::html::{GalleryJudgement, render_check, render_hunt_in, render_judged_gallery};
     pub use crate::hunt::verdict::judge as judge_hunt;
     pub use crate::hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
     pub use crate::periods::{FILE as PERIODS_FILE, FindingPeriods, PeriodKind};
     pub use crate::side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
+    pub use crate::view::cost::with_costs;
     pub use crate::view::logs::write_timed_logs;
     pub use crate::view::transactions::proof_lines;
     pub use crate::view::{with_evidence, with_periods};

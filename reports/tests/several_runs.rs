@@ -201,3 +201,30 @@ fn three_runs_stand_side_by_side_unless_their_machines_differ() {
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8(refused.stderr).unwrap().contains("cores"));
 }
+
+#[test]
+fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
+    let folder = two_sides(false);
+    for run in ["a1", "a2"] {
+        changed(&folder.path().join(run), "timeline.json", |timeline| {
+            let fault = |name: &str| {
+                let mut fault = timeline["faults"][0].clone();
+                fault["recovery"]["planned_fault"] = name.into();
+                fault
+            };
+            timeline["faults"] = vec![fault("the first fault"), fault("the second fault")].into();
+        });
+    }
+    let output = reports_in(
+        folder.path(),
+        &["compare", "a1", "a2", "--json", "--out", "page.html"],
+    );
+    assert!(
+        String::from_utf8(output.stdout)
+            .unwrap()
+            .contains("time to first write")
+    );
+    let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
+    assert!(page.contains("the first fault") && page.contains("the second fault"));
+    assert!(!page.contains(">time to first write</th>") && page.contains(">longest write gap</th>"));
+}

@@ -48,7 +48,7 @@ fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let shown = text(&output.stdout);
     assert!(shown.contains("2 of 2 runs passed"), "{shown}");
-    let rows: Vec<&str> = shown.lines().filter(|line| line.contains(" 1/1 ")).collect();
+    let rows: Vec<&str> = shown.lines().filter(|line| line.ends_with(" 1/1")).collect();
     assert!(
         rows[0].starts_with("first") && rows[1].starts_with("second"),
         "{shown}"

@@ -11,8 +11,8 @@ use reports::compare::{
     Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal, text,
 };
 use reports::internal::{
-    Finding, SideBySide, append_markdown, comparison_markdown, findings_between, open_output,
-    page_of_comparison,
+    Finding, SideBySide, append_markdown, columns_of, comparison_markdown, findings_between, for_people,
+    open_output, page_of_comparison, read_columns, wants_columns,
 };
 use serde_json::json;
 
@@ -221,8 +221,9 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     findings.extend(failures.iter().map(Finding::to_string));
     if task.is_none() {
         let markdown = |_| {
-            let costs = (!blocked).then(|| sides.columns().costs_markdown());
-            comparison_markdown(&comparison, &findings, &differences) + &costs.unwrap_or_default()
+            let costs = (!blocked).then(|| columns_of(&sides).costs_markdown());
+            comparison_markdown(&for_people(&sides, &comparison), &findings, &differences)
+                + &costs.unwrap_or_default()
         };
         written(
             append_markdown(args.summary.as_deref().zip(summary.as_ref()), markdown),
@@ -268,7 +269,10 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     }
     let result = match ratios {
         Some(ratios) => ratios.text + &format_differences(&differences, args.force),
-        None => text(&comparison, &differences, args.force) + &sides.columns().costs_text(),
+        None => {
+            text(&for_people(&sides, &comparison), &differences, args.force)
+                + &columns_of(&sides).costs_text()
+        }
     };
     findings.push(result);
     edges::streams::print_wrapped(findings.join("\n"));
@@ -283,13 +287,13 @@ fn columns(args: &CompareArgs, has_ratios: bool) -> Result<Option<SideBySide>, C
         )
     };
     let needs_sides = has_ratios || args.fail_on.is_some() || !args.new_node_arguments.is_empty();
-    if args.is_live() && (args.target.len() > 2 || args.sides.wants_columns()) {
+    if args.is_live() && (args.target.len() > 2 || wants_columns(&args.sides)) {
         if needs_sides {
             return Err(refusal());
         }
         return live_compare::columns(&args.target, &args.options, args.trials).map(Some);
     }
-    match args.sides.columns(args.force)? {
+    match read_columns(&args.sides, args.force)? {
         Some(_) if needs_sides => Err(refusal()),
         columns => Ok(columns),
     }

@@ -16,7 +16,9 @@ impl ComparedChecks {
         let (base, new) = (sides.base.iter(), sides.new.iter());
         let all = checks(base.map(|run| &run.run), new.map(|run| &run.run));
         ComparedChecks {
-            violations: found_in_new(&sides.deciding_checks(), |tally| tally.broken),
+            violations: found_in_new(&reports::internal::deciding_checks_of(sides), |tally| {
+                tally.broken
+            }),
             inconclusive: found_in_new(&all, |tally| tally.undecided),
             all,
         }

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::findings::{Finding, FindingKind, findings_between, findings_in};
 use super::sides::{ComparisonArgs, RecordedRun, Sides};
+use super::sides::{columns_of, deciding_checks_of, for_people, read_columns};
 use super::{CommandError, print, print_path, write_columns, write_page};
 use crate::compare::{Comparison, Difference, NOISE, Trial, checks, compare};
 use crate::detail::Detail;
@@ -31,7 +32,7 @@ pub(super) struct CompareArgs {
 
 impl CompareArgs {
     pub(super) fn run(self) -> Result<(), CommandError> {
-        if let Some(columns) = self.sides.columns(false)? {
+        if let Some(columns) = read_columns(&self.sides, false)? {
             return self.show(&columns);
         }
         let sides = self.sides.read()?;
@@ -114,7 +115,7 @@ fn compared_runs<'a>(
         base: latencies(base),
         new: latencies(new),
         differences,
-        checks: sides.deciding_checks(),
+        checks: deciding_checks_of(sides),
         doubts: doubts.map(|doubt| doubt.to_string()).collect(),
         comparison,
         noise,
@@ -153,6 +154,15 @@ fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> Str
     for (label, warnings) in &warnings {
         notes.extend(warnings.iter().map(|rest| (Some(*label), rest.as_str())));
     }
+    let compared = &ComparedRuns {
+        base: compared.base.clone(),
+        new: compared.new.clone(),
+        differences: compared.differences.clone(),
+        checks: compared.checks.clone(),
+        comparison: compared.comparison.as_ref().map(|all| for_people(sides, all)),
+        doubts: compared.doubts.clone(),
+        noise: compared.noise,
+    };
     // The notes of a comparison begin with the warnings of its trials.
     let others = compared
         .comparison
@@ -160,7 +170,7 @@ fn page(sides: &Sides, compared: &ComparedRuns<'_>, findings: &[Finding]) -> Str
         .flat_map(|comparison| &comparison.notes)
         .skip(notes.len() - further.len());
     notes.extend(others.map(|note| (None, note.as_str())));
-    comparison_page(compared, &headline, &notes, Some(&sides.columns()))
+    comparison_page(compared, &headline, &notes, Some(&columns_of(sides)))
 }
 
 fn details(runs: &[RecordedRun]) -> Vec<(String, Detail)> {

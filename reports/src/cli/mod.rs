@@ -12,7 +12,7 @@ mod merge;
 mod recorded;
 pub(crate) mod results;
 mod show;
-mod sides;
+pub(crate) mod sides;
 mod site;
 
 use std::io;

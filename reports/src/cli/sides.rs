@@ -10,7 +10,10 @@ use record::latest::LATEST;
 use record::{RecordError, Run, RunFolder};
 
 use super::{CommandError, recorded};
-use crate::compare::{CheckComparison, Difference, Trial, all_differences, deciding_checks};
+use crate::compare::{
+    Change, CheckComparison, Comparison, Difference, Metric, Recovered, Trial, all_differences,
+    deciding_checks,
+};
 use crate::printable;
 use crate::side_by_side::SideBySide;
 
@@ -61,35 +64,6 @@ pub struct Sides {
 }
 
 impl ComparisonArgs {
-    /// Whether `--side-by-side` is given.
-    #[doc(hidden)]
-    pub fn wants_columns(&self) -> bool {
-        self.side_by_side
-    }
-
-    /// Reads the given runs as columns, if they are to be shown side by side. Unless it is forced, their conditions have to be equal.
-    #[doc(hidden)]
-    pub fn columns(&self, is_forced: bool) -> Result<Option<SideBySide>, CommandError> {
-        let given = self.base_run.iter().chain(&self.new_run).chain(&self.more);
-        let given = Vec::from_iter(given.map(|name| recorded::run_path(name)));
-        if given.is_empty() || (self.more.is_empty() && !self.side_by_side) {
-            return Ok(None);
-        }
-        let columns = SideBySide::read(&given)?;
-        let unequal = columns.unequal_conditions();
-        if is_forced || unequal.is_empty() {
-            return Ok(Some(columns.noting(&unequal)));
-        }
-        let lines = unequal
-            .iter()
-            .map(|(run, difference)| printable(&format!("  {difference} (in {run})")));
-        Err(CommandError::usage(format!(
-            "the runs differ in their load or machine, so they are not comparable:\n{}\nrepeat them under the same conditions, as \
-             `chaos bench` does",
-            Vec::from_iter(lines).join("\n")
-        )))
-    }
-
     /// Reads the given runs.
     pub fn read(&self) -> Result<Sides, CommandError> {
         match (&self.base_run, &self.new_run) {
@@ -97,6 +71,79 @@ impl ComparisonArgs {
             _ => Sides::read(&self.base, &self.new),
         }
     }
+}
+
+/// Whether `--side-by-side` is given.
+pub fn wants_columns(arguments: &ComparisonArgs) -> bool {
+    arguments.side_by_side
+}
+
+/// Reads the given runs as columns, if they are to be shown side by side. Unless it is forced, their conditions have to be equal.
+pub fn read_columns(arguments: &ComparisonArgs, is_forced: bool) -> Result<Option<SideBySide>, CommandError> {
+    let given = arguments
+        .base_run
+        .iter()
+        .chain(&arguments.new_run)
+        .chain(&arguments.more);
+    let given = Vec::from_iter(given.map(|name| recorded::run_path(name)));
+    if given.is_empty() || (arguments.more.is_empty() && !arguments.side_by_side) {
+        return Ok(None);
+    }
+    let columns = SideBySide::read(&given)?;
+    let unequal = columns.unequal_conditions();
+    if is_forced || unequal.is_empty() {
+        return Ok(Some(columns.noting(&unequal)));
+    }
+    let lines = unequal
+        .iter()
+        .map(|(run, difference)| printable(&format!("  {difference} (in {run})")));
+    Err(CommandError::usage(format!(
+        "the runs differ in their load or machine, so they are not comparable:\n{}\nrepeat them under the same conditions, as \
+             `chaos bench` does",
+        Vec::from_iter(lines).join("\n")
+    )))
+}
+
+/// The checks that may fail the comparison: an anomaly that the manual allows is no regression if the base has it too.
+pub fn deciding_checks_of(sides: &Sides) -> Vec<CheckComparison> {
+    let [base, new] = [&sides.base, &sides.new].map(|runs| Vec::from_iter(runs.iter().map(|run| &run.run)));
+    deciding_checks(&base, &new)
+}
+
+/// A comparison without the medians over unlike faults, which are times that never happened; the table of costs has each fault. One
+/// that has decided the verdict stays, with a note.
+pub fn for_people(sides: &Sides, comparison: &Comparison) -> Comparison {
+    let mut shown = comparison.clone();
+    if sides
+        .all()
+        .any(|run| run.folder.read_costs().is_ok_and(|costs| costs.len() > 1))
+    {
+        let pooled = [
+            Recovered::NewLeader,
+            Recovered::FirstWrite,
+            Recovered::ThroughputBack,
+        ]
+        .map(Metric::Recovery);
+        shown.metrics.retain(|one| {
+            !pooled.contains(&one.metric) || matches!(one.change, Change::Improved | Change::Regressed)
+        });
+        let kept = shown.metrics.iter().filter(|one| pooled.contains(&one.metric));
+        shown.notes.extend(kept.map(|one| {
+            format!(
+                "the {} is a median over unlike faults; read the cost of each",
+                one.metric
+            )
+        }));
+    }
+    shown
+}
+
+/// Both sides as columns, which have the cost of each fault.
+pub fn columns_of(sides: &Sides) -> SideBySide {
+    let both = [("base", &sides.base), ("new", &sides.new)];
+    SideBySide::of_runs(
+        &both.map(|(name, runs)| (name, runs.iter().map(|run| (&run.folder, &run.run)).collect())),
+    )
 }
 
 impl Sides {
@@ -135,22 +182,6 @@ impl Sides {
                 .map_err(|error| CommandError::usage(error.to_string()))
         };
         Ok((trials(&self.base)?, trials(&self.new)?))
-    }
-
-    /// The checks that may fail the comparison: an anomaly that the manual allows is no regression if the base has it too.
-    #[doc(hidden)]
-    pub fn deciding_checks(&self) -> Vec<CheckComparison> {
-        let [base, new] = [&self.base, &self.new].map(|runs| Vec::from_iter(runs.iter().map(|run| &run.run)));
-        deciding_checks(&base, &new)
-    }
-
-    /// Both sides as columns, which have the cost of each fault.
-    #[doc(hidden)]
-    pub fn columns(&self) -> SideBySide {
-        let sides = [("base", &self.base), ("new", &self.new)];
-        SideBySide::of_runs(
-            &sides.map(|(name, runs)| (name, runs.iter().map(|run| (&run.folder, &run.run)).collect())),
-        )
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &RecordedRun> {

@@ -94,6 +94,11 @@ pub(crate) fn phrase(cost: &FaultCost) -> Option<String> {
     ))
 }
 
+/// Adds the cost of each fault to a run.
+pub fn with_costs(judged: JudgedRun<'_>, costs: Vec<FaultCost>) -> JudgedRun<'_> {
+    judged.with_costs(costs)
+}
+
 impl JudgedRun<'_> {
     /// The fault that has lost the most writes, or else has had the longest time without one.
     pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {

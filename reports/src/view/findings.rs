@@ -85,8 +85,7 @@ impl<'a> JudgedRun<'a> {
     }
 
     /// Adds what each fault has cost.
-    #[doc(hidden)]
-    pub fn with_costs(self, costs: Vec<FaultCost>) -> JudgedRun<'a> {
+    pub(crate) fn with_costs(self, costs: Vec<FaultCost>) -> JudgedRun<'a> {
         JudgedRun { costs, ..self }
     }
 

@@ -51,6 +51,14 @@ fn every_kind() -> Vec<(&'static str, TempDir, PathBuf)> {
     let runs = several::two_sides(true);
     let page = several::comparison(runs.path());
     pages.push(("comparison", runs, page));
+    let runs = several::two_sides(false);
+    assert!(
+        several::reports_in(runs.path(), &["compare", "a1", "a2", "b1", "b2"])
+            .status
+            .success()
+    );
+    let page = runs.path().join("comparison.html");
+    pages.push(("side by side", runs, page));
     let (folder, page) = several::index();
     pages.push(("index", folder, page));
     pages

@@ -48,7 +48,8 @@ impl Observed<'_> {
             Requests::of(self, |f| f != Function::Read),
             Requests::of(self, |f| f == Function::Read),
         );
-        let all = Requests::of(self, |_| true);
+        // The pools of groups do not wait for each other.
+        let all = (!self.has_groups).then(|| Requests::of(self, |_| true));
         let losses = self.losses.unwrap_or_default();
         let acked = if losses.is_empty() {
             Vec::new()
@@ -84,7 +85,7 @@ impl Observed<'_> {
                 .fold(own.from, Nanos::min);
             let lasted = |write: &AckedWrite| undone.get(write) != Some(&number);
             // While all clients wait for answers to one kind of request, none of the other kind is even sent.
-            let silences = all.outages(own, |_| true);
+            let silences = all.as_ref().and_then(|all| all.outages(own, |_| true));
             let without_write = writes.with(
                 writes.outages(Period { from, ..own }, lasted),
                 silences.as_deref(),

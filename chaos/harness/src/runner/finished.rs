@@ -133,7 +133,7 @@ impl Finished {
     /// The run for summaries and pages.
     pub(crate) fn judged(&self) -> JudgedRun<'_> {
         let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
-        judged.with_costs(self.costs.clone())
+        reports::internal::with_costs(judged, self.costs.clone())
     }
 }
 

@@ -4,15 +4,18 @@ install: apt-get install zookeeperd
 version: [java, -cp, '{classes}', org.apache.zookeeper.version.VersionInfoMain]
 ports: [client, quorum, election]
 
-settings: { sync: '' }
-# The first three have no useful default in the program, so these are the values of `zoo_sample.cfg`.
+settings: { sync: '', jvm: quick-start }
+allowed: { jvm: [quick-start, default] }
 non_defaults:
-  tickTime: { is: 500, default: 2000, restore: true }
-  initLimit: { is: 20, default: 10, restore: true }
-  syncLimit: { is: 10, default: 5, restore: true }
-  maxSessionTimeout: { is: 3600000, default: 40000 }
-  maxClientCnxns: { is: 0, default: 60 }
-  admin.enableServer: { is: 'false', default: 'true' }
+  # The first three have no useful default in the program, so these are the values of `zoo_sample.cfg`.
+  <<: &properties
+    tickTime: { is: 500, default: 2000, restore: true }
+    initLimit: { is: 20, default: 10, restore: true }
+    syncLimit: { is: 10, default: 5, restore: true }
+    maxSessionTimeout: { is: 3600000, default: 40000 }
+    maxClientCnxns: { is: 0, default: 60 }
+    admin.enableServer: { is: 'false', default: 'true' }
+  jvm: { is: quick-start, default: default, restore: true }
 options:
   properties: { each: '{name}={value}' }
 reserved: [dataDir, clientPort, clientPortAddress, dynamicConfigFile]
@@ -21,6 +24,8 @@ lists:
   servers: { each: 'server.{number}={quorum}:{election.port}', join: "\n" }
 
 choices:
+  # These reduce the processor time of a start, and faults restart nodes often.
+  jvm: { if: '{with.jvm}', is: quick-start, then: ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'] }
   classes:
     if: '{env.ZOOKEEPER_HOME}'
     then: ['{env.ZOOKEEPER_HOME}/lib/*']
@@ -57,10 +62,10 @@ node:
       log4j.appender.whole.target=System.err
       log4j.appender.whole.layout=org.apache.log4j.PatternLayout
       log4j.appender.whole.layout.ConversionPattern=%d %p %c{1}: %m%n
-  # Without PerfData, a killed node leaves no file in /tmp. The next two options reduce the processor time of a start, and faults
-  # restart nodes often. With IPv4 only, the system can tell which process has a port. The observer needs the command `hash`.
+  # Without PerfData, a killed node leaves no file in /tmp. With IPv4 only, the system can tell which process has a port.
+  # The observer needs the command `hash`.
   command: [java, '-XX:-UsePerfData', '-Dlog4j.configuration=file:{folder}/log4j.properties', -cp, '{classes}',
-    '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash',
+    '{jvm}', -Djava.net.preferIPv4Stack=true, '-Dzookeeper.4lw.commands.whitelist=srvr,hash',
     '{arguments}', org.apache.zookeeper.server.quorum.QuorumPeerMain, '{folder}/zoo.cfg']
   withhold: [CLASSPATH, JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS]
   single_process: true
@@ -68,6 +73,7 @@ node:
 
 # Measurements need the usual compiler and garbage collector.
 loadgen:
+  non_defaults: *properties
   command: [java, '-XX:-UsePerfData', '-Dlog4j.configuration=file:{folder}/log4j.properties', -cp, '{classes}',
     '{arguments}', org.apache.zookeeper.server.quorum.QuorumPeerMain, '{folder}/zoo.cfg']
   starts_within: 30s

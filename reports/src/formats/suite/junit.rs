@@ -22,7 +22,7 @@ pub fn junit(suite: &Suite) -> Result<String, NotWritten> {
     junit_with_stores(suite, &BTreeMap::new())
 }
 
-/// Like [`junit()`], with the name and version of the store of some scenarios, which the record of a suite does not have.
+/// Like [`junit()`], with the label of the store of some scenarios, which the record of a suite does not have.
 #[doc(hidden)]
 pub fn junit_with_stores(suite: &Suite, stores: &BTreeMap<String, String>) -> Result<String, NotWritten> {
     let mut report = Report::new(suite.name.as_str());

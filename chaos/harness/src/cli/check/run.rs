@@ -96,5 +96,6 @@ fn page(folder: &RunFolder, saved: &mut SavedRun, judgement: &Judgement) -> Stri
         JudgedRun::new(&run, judgement.anomalies.clone()).with_episodes(saved.record.episodes.clone());
     let periods = finding_periods(&saved.scenario, &mut saved.record, judgement);
     let costs = fault_costs(&saved.scenario, &mut saved.record, judgement);
-    with_periods(judged.with_costs(costs), periods, folder).page(&Detail::read(folder, &run))
+    with_periods(reports::internal::with_costs(judged, costs), periods, folder)
+        .page(&Detail::read(folder, &run))
 }

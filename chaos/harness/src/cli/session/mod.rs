@@ -219,9 +219,9 @@ impl<'a> Session<'a> {
             verdict.reason += &format!("\nnote: {note}");
         }
         let finished = finished.as_ref().ok();
-        let store = finished.and_then(|finished| finished.manifest().store());
+        let store = finished.and_then(|finished| record::Label::of(finished.manifest()));
         self.stores
-            .extend(store.map(|store| (selected.label.clone(), store)));
+            .extend(store.map(|store| (selected.label.clone(), store.to_string())));
         // A run that was stopped early has no complete recovery times.
         let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
         let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
