@@ -176,6 +176,8 @@ fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
             @let (icon, answer) = match tone {
                 Tone::Good => ("✓", "yes"),
                 Tone::Allowed => ("!", "with an exception"),
+                // The promises are about safety, which a missed deadline does not break.
+                Tone::Bad if text.starts_with("liveness") => ("✗", "did not recover"),
                 Tone::Bad => ("✗", "no"),
                 Tone::Warning | Tone::Neutral => ("?", "unknown"),
             };
