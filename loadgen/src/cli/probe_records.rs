@@ -20,6 +20,8 @@ use crate::session::Session;
 /// Runs probes, and records them if there is a record.
 pub(super) struct RecordedProber {
     pub(super) prober: LoadProber,
+    /// The length of the load before the first probe, until that has begun.
+    pub(super) prewarm: Option<Duration>,
     pub(super) records: Option<ProbeRecords>,
     /// The successes and errors of all probes so far.
     pub(super) tally: Tally,
@@ -29,6 +31,9 @@ impl Prober for RecordedProber {
     type Error = LoadError;
 
     async fn probe(&mut self, rate: f64, length: Duration) -> Result<Probe, LoadError> {
+        if let Some(length) = self.prewarm.take() {
+            self.prober.prewarm(length).await?;
+        }
         let began_ms = unix_time_ms();
         let (mut probe, config, data) = self.prober.measure(rate, length).await?;
         self.tally.add(&data.load);

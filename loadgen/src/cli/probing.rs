@@ -34,6 +34,9 @@ pub(super) struct ProbeArgs {
     /// Warm-up of each probe.
     #[arg(long, value_parser = units::duration, default_value = "2s", value_name = "DURATION", help_heading = "Probes")]
     warmup: Duration,
+    /// Unmeasured load of 32 clients in a closed loop before the first probe, for stores that are slow at first, such as those on a JVM.
+    #[arg(long, value_parser = units::duration, default_value = "0s", value_name = "DURATION", help_heading = "Probes")]
+    prewarm: Duration,
     /// Time limit of each operation, including redirects and retries.
     #[arg(long, value_parser = units::duration, default_value = "2s", value_name = "DURATION", help_heading = "Probes")]
     timeout: Duration,
@@ -119,6 +122,7 @@ impl ProbeArgs {
         Ok(Probing {
             prober: RecordedProber {
                 prober: LoadProber::new(session.client.clone(), config).with_objectives(objectives.to_vec()),
+                prewarm: Some(self.prewarm).filter(|length| !length.is_zero()),
                 records,
                 tally: Tally::default(),
             },

@@ -19,6 +19,9 @@ use crate::threshold::{Threshold, evidence_with_windows};
 /// Length of the intervals of a probe.
 pub const SLICE: Duration = Duration::from_millis(100);
 
+/// The clients of a pre-warming. In a closed loop, they keep a store of any speed busy, and leave it no backlog.
+const PREWARM_CLIENTS: usize = 32;
+
 /// Probes a store through a client.
 #[derive(Debug)]
 pub struct LoadProber {
@@ -64,10 +67,6 @@ impl LoadProber {
     ) -> Result<(Probe, LoadConfig, RunData), LoadError> {
         let config = self.next_config(rate, length);
         let warmup = config.warmup;
-        let outputs = Outputs {
-            history: HistoryTarget::Discard,
-            ..Outputs::in_memory()
-        };
         let mut backlog = Vec::new();
         let on_progress = |progress: &Progress| {
             let measured = progress.elapsed.checked_sub(warmup);
@@ -76,17 +75,41 @@ impl LoadProber {
                 backlog.push((measured.as_secs_f64(), open));
             }
         };
+        let data = self.run(config.clone(), on_progress).await?;
+        Ok((probe(&data, &self.objectives, length, backlog), config, data))
+    }
+
+    /// Loads the store for this long, and measures nothing.
+    pub(crate) async fn prewarm(&mut self, length: Duration) -> Result<(), LoadError> {
+        let config = LoadConfig {
+            arrivals: Arrivals::Closed {
+                clients: PREWARM_CLIENTS.min(self.config.max_in_flight),
+            },
+            warmup: Duration::ZERO,
+            ..self.next_config(0.0, length)
+        };
+        self.run(config, |_| {}).await.map(drop)
+    }
+
+    async fn run(
+        &self,
+        config: LoadConfig,
+        on_progress: impl FnMut(&Progress) + Send,
+    ) -> Result<RunData, LoadError> {
+        let outputs = Outputs {
+            history: HistoryTarget::Discard,
+            ..Outputs::in_memory()
+        };
         let (client, clock) = (self.client.clone(), RunClock::start());
-        let data = run(
-            config.clone(),
+        run(
+            config,
             client,
             clock,
             outputs,
             on_progress,
             std::future::pending(),
         )
-        .await?;
-        Ok((probe(&data, &self.objectives, length, backlog), config, data))
+        .await
     }
 
     fn next_config(&mut self, rate: f64, length: Duration) -> LoadConfig {

@@ -74,6 +74,22 @@ async fn a_sweep_probes_every_rate_and_sorts_the_results() {
 }
 
 #[tokio::test]
+async fn prewarming_loads_the_store_and_is_in_no_result() {
+    let stub = Stub::start(3).await;
+    let endpoints = stub.endpoints().join(",");
+    let line = format!(
+        "sweep --endpoints {endpoints} --rates 10 --ascending --duration 500ms --warmup 0s --prewarm 1s --seed 1 --json"
+    );
+    let document = document(&loadgen(&words(&line)).await);
+    let probes = document["sweep"]["probes"].as_array().unwrap();
+    let planned = probes[0]["planned"].as_u64().unwrap();
+    assert!(probes.len() == 1 && planned < 20, "{document}");
+    // Each of the 32 clients has sent at least one operation.
+    let executed = stub.cluster.executed.load(std::sync::atomic::Ordering::Relaxed);
+    assert!(executed >= planned + 32, "{executed}");
+}
+
+#[tokio::test]
 async fn a_sweep_may_have_a_folder_whose_name_is_not_unicode() {
     let parent = tempfile::tempdir().unwrap();
     let out = parent.path().join(OsStr::from_bytes(b"caf\xe9"));
