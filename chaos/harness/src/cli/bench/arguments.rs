@@ -44,7 +44,7 @@ pub(in crate::cli) struct BenchArgs {
     pub(super) ycsb: Option<PathBuf>,
 
     /// How long the leader is down or cut off. It has to exceed the failover time of each store: Sentinel and Patroni wait for 30 s.
-    #[arg(long, value_name = "DURATION", default_value = "45s", value_parser = length)]
+    #[arg(long, value_name = "DURATION", default_value = "40s", value_parser = length)]
     pub(super) fault_length: Duration,
 
     /// A scenario to run instead of the three usual faults; may be repeated.

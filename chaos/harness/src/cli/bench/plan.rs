@@ -10,17 +10,20 @@ use hosts::place::Inventory;
 use record::binary_sha256;
 use record::format::{count, rate};
 use reports::internal::{Bench, BenchColumn};
+use stores::endpoints::Endpoints;
 use stores::store::setting_flag;
 
 use super::super::selection::{Conditions, select_scenarios};
 use super::arguments::{BenchArgs, Target};
 use crate::scenario::{Scale, Span};
-use crate::store::{Capability, Settings, Store, referenced_files};
+use crate::store::{Capability, Settings, referenced_files};
 
 /// The name of the step that measures latency against throughput.
 const SWEEP: &str = "sweep";
 /// The directory of the usual scenarios, within that of the benchmark.
 const SCENARIOS: &str = "scenarios";
+/// The unmeasured load before the first probe of a sweep, and before each one.
+const PREWARM: Duration = Duration::from_secs(8);
 const WARM_UP: Duration = Duration::from_secs(1);
 /// The usual time to start and stop a cluster, and to judge its run.
 const OVERHEAD: Duration = Duration::from_secs(6);
@@ -134,7 +137,7 @@ impl<'a> Plan<'a> {
         let columns = columns.collect::<Result<Vec<_>, _>>()?;
         let mut steps = Vec::from_iter(arguments.on.is_none().then(|| Step {
             name: SWEEP.to_owned(),
-            length: (arguments.probe_length + WARM_UP) * arguments.rates.len() as u32 + OVERHEAD,
+            length: PREWARM + (arguments.probe_length + WARM_UP) * arguments.rates.len() as u32 + OVERHEAD,
             work: Work::Sweep,
         }));
         let (faults, nodes) = scenarios(arguments)?;
@@ -245,9 +248,7 @@ impl<'a> Plan<'a> {
             Work::Usual(_) => scenario_file(root, step, column).display().to_string(),
             Work::Given(argument) => argument.clone(),
             Work::Sweep => {
-                // The URLs of these two have no settings.
-                let takes_flags =
-                    target.store == Store::Raft || (store == "etcd" && !target.store.has_user_file());
+                let takes_flags = !target.store.has_user_file() && !url_takes_settings(&store);
                 let (flags, query): (Vec<_>, Vec<_>) = settings.iter().partition(|_| takes_flags);
                 let escaped = |(name, value): (&String, &String)| {
                     format!("{name}={}", value.replace('%', "%25").replace('&', "%26"))
@@ -266,6 +267,7 @@ impl<'a> Plan<'a> {
                         Vec::from_iter(arguments.rates.iter().map(f64::to_string)).join(",")
                     ),
                     format!("--duration={}", Span(arguments.probe_length)),
+                    format!("--prewarm={}", Span(PREWARM)),
                     format!("--warmup={}", Span(WARM_UP)),
                     "--ascending".to_owned(),
                     "--dedicated-cores".to_owned(),
@@ -309,9 +311,10 @@ impl<'a> Plan<'a> {
         } else {
             let workload = arguments.ycsb.as_ref().map(|file| format!("the YCSB workload {}", file.display()));
             format!(
-                "Throughput: `loadgen sweep` offered {} for {} each, until the store was saturated, in an open loop and without proxies, with {}. Latency counts from \
+                "Throughput: after a warm-up of {}, `loadgen sweep` offered {} for {} each, until the store was saturated, in an open loop and without proxies, with {}. Latency counts from \
                  the planned start of an operation. The load and all nodes shared one machine: the load had a quarter of its cores, and at \
                  least one, and the nodes had the others.",
+                Span(PREWARM),
                 Vec::from_iter(arguments.rates.iter().map(|one| rate(*one))).join(", "),
                 Span(arguments.probe_length),
                 workload.as_deref().unwrap_or("equal shares of writes and reads"),
@@ -337,6 +340,12 @@ impl<'a> Plan<'a> {
         );
         method
     }
+}
+
+/// Whether the settings of a built-in store may follow its scheme. Otherwise they are flags of its nodes.
+fn url_takes_settings(store: &str) -> bool {
+    let parsed = format!("{store}://").parse::<Endpoints>();
+    parsed.is_ok_and(|url| url.target().with_settings(&Settings::new()).is_ok())
 }
 
 fn scenario_file(root: &Path, step: &Step, column: &Column<'_>) -> PathBuf {
