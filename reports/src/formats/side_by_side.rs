@@ -115,7 +115,7 @@ fn description(column: &Column) -> Vec<String> {
                 .map(|exception| format!("except: {exception}")),
         );
     }
-    let verdicts = Vec::from_iter(column.verdicts().into_iter().map(|(_, text, _)| text));
+    let verdicts = Vec::from_iter(column.verdicts().iter().map(ToString::to_string));
     lines.extend((!verdicts.is_empty()).then(|| format!("verdicts: {}", verdicts.join(", "))));
     lines
 }

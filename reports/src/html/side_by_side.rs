@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use maud::{Markup, html};
-use record::format;
+use record::{Outcome, format};
 
 use super::chart::{
     self,
@@ -170,19 +170,20 @@ fn verdicts(column: &Column, links: RunLinks<'_>) -> Markup {
     // The passes matter only if there is nothing else.
     let shown = verdicts
         .iter()
-        .filter(|(tone, ..)| *tone != Tone::Good || verdicts.len() == 1);
+        .filter(|same| same.headline.tone != Tone::Good || verdicts.len() == 1);
     html! {
-        @for (tone, text, run) in shown {
+        @for same in shown {
+            @let tone = same.headline.tone;
             @let (icon, answer) = match tone {
                 Tone::Good => ("✓", "yes"),
                 Tone::Allowed => ("!", "with an exception"),
                 // The promises are about safety, which a missed deadline does not break.
-                Tone::Bad if text.starts_with("liveness") => ("✗", "did not recover"),
+                Tone::Bad if same.outcome == Outcome::Liveness => ("✗", "did not recover"),
                 Tone::Bad => ("✗", "no"),
                 Tone::Warning | Tone::Neutral => ("?", "unknown"),
             };
-            @let reason = run.verdict.as_ref().map_or("", |(.., reason)| reason);
-            div { (tables::badge(tone_class(*tone), icon, answer)) " " (links.around(run, reason, &html! { span.small { (if *tone == Tone::Good { text.rsplit(" of ").next().unwrap_or(text) } else { text }) } })) }
+            @let text = if tone == Tone::Good { format::count(same.count, "run") } else { same.to_string() };
+            div { (tables::badge(tone_class(tone), icon, answer)) " " (links.around(same.first, &same.headline.reason, &html! { span.small { (text) } })) }
         }
         @if !column.failures.is_empty() { div { (tables::badge("warning", "?", "incomplete")) " " span.small { "see below" } } }
     }

@@ -1,16 +1,17 @@
 //! The runs of one column, each reduced to the numbers that it stands behind.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use record::cost::FaultCost;
 use record::{
-    Label, Load, LoadVerdict, Outcome, Promises, REPORT_FILE, RecordError, Run, RunFolder, RunKind, Suite,
-    format,
+    CheckStatus, Label, Load, LoadVerdict, Outcome, Promises, REPORT_FILE, RecordError, Run, RunFolder,
+    RunKind, Suite, format,
 };
 
 use super::{Bench, BenchColumn};
 use crate::compare::trial::{FAILED_SHARE_MAX, all_operations};
-use crate::view::{JudgedRun, Tone, repeats};
+use crate::view::{Headline, JudgedRun, Tone, repeats};
 
 /// How deep below a directory its runs may be: a benchmark's sweep has them in `sweep/ROUND/PROBE`.
 const DEPTH_MAX: usize = 3;
@@ -36,14 +37,35 @@ pub(crate) struct Measured {
     pub(crate) folder: PathBuf,
     /// The manifest, and the kind and rate of the load.
     pub(crate) conditions: Run,
-    /// Set for a run of `chaos`: the tone, the word and the first sentence of its verdict.
-    pub(crate) verdict: Option<(Tone, &'static str, String)>,
+    /// Set for a run of `chaos`.
+    pub(super) verdict: Option<(Outcome, Headline)>,
     /// Set for a run of `loadgen` that has measured its store.
     pub(super) probe: Option<Probe>,
     /// Without the numbers that the run disowns.
     pub(super) costs: Vec<FaultCost>,
     /// Which numbers are left out, and why.
     pub(super) doubts: Vec<String>,
+}
+
+/// The runs of a column that have the same verdict.
+pub(crate) struct SameVerdict<'a> {
+    pub(crate) outcome: Outcome,
+    /// That of the first of them.
+    pub(crate) headline: &'a Headline,
+    pub(crate) first: &'a Measured,
+    pub(crate) count: usize,
+    /// The number of runs in the column that have any verdict.
+    pub(crate) judged: usize,
+}
+
+impl fmt::Display for SameVerdict<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (word, runs) = (
+            self.headline.word.to_lowercase(),
+            format::count(self.judged, "run"),
+        );
+        write!(f, "{word} in {} of {runs}", self.count)
+    }
 }
 
 /// A run at one rate.
@@ -139,7 +161,17 @@ impl Column {
             .finished
             .keys()
             .map(|step| directory.join(&column.folder).join(step));
-        let folders = Vec::from_iter(finished.flat_map(|step| runs_in(&step, 1)));
+        let mut folders = Vec::from_iter(finished.flat_map(|step| runs_in(&step, 1)));
+        // A run may have lost writes before it ended with an error.
+        let failed = column
+            .failures
+            .keys()
+            .map(|step| directory.join(&column.folder).join(step));
+        for run in failed.flat_map(|step| runs_in(&step, 1)) {
+            let costs = run.read_costs().unwrap_or_default();
+            let is_new = folders.iter().all(|known| known.path() != run.path());
+            folders.extend((is_new && costs.iter().any(|cost| cost.lost_writes > Some(0))).then_some(run));
+        }
         let mut read = Column::new(
             if folders.is_empty() {
                 &column.target
@@ -162,6 +194,11 @@ impl Column {
                 .zip(run.costs.first_mut())
             {
                 cost.planned_fault.clone_from(name);
+                // The name of the row stands for the fault, whose target is another one in a store without a leader.
+                let manifest = run.conditions.manifest.as_mut();
+                if let Some(scenario) = manifest.and_then(|manifest| manifest.configuration.as_object_mut()) {
+                    scenario.remove("faults");
+                }
             }
         }
         read.lacks_leader = !column.has_leader && !bench.rows.is_empty();
@@ -195,25 +232,26 @@ impl Column {
             .find_map(|run| Promises::of(run.conditions.manifest.as_ref()?))
     }
 
-    /// The verdicts of the runs of `chaos`, the gravest first: each as `2 of 9 runs: violation`, with its first run.
-    pub(crate) fn verdicts(&self) -> Vec<(Tone, String, &Measured)> {
+    /// The verdicts of the runs of `chaos`, the gravest first.
+    pub(crate) fn verdicts(&self) -> Vec<SameVerdict<'_>> {
         let judged = Vec::from_iter(
             self.runs
                 .iter()
                 .filter_map(|run| Some((run.verdict.as_ref()?, run))),
         );
-        let groups = repeats::grouped(&judged, |((_, word, _), _)| *word);
+        let groups = repeats::grouped(&judged, |((_, headline), _)| headline.word);
         let mut verdicts = Vec::from_iter(groups.iter().map(|same| {
-            let ((tone, word, _), run) = same[0];
-            let runs = format::count(judged.len(), "run");
-            (
-                *tone,
-                format!("{} in {} of {runs}", word.to_lowercase(), same.len()),
-                *run,
-            )
+            let ((outcome, headline), first) = *same[0];
+            SameVerdict {
+                outcome: *outcome,
+                headline,
+                first,
+                count: same.len(),
+                judged: judged.len(),
+            }
         }));
         let order = [Tone::Bad, Tone::Allowed, Tone::Warning, Tone::Neutral, Tone::Good];
-        verdicts.sort_by_key(|(tone, ..)| order.iter().position(|other| other == tone));
+        verdicts.sort_by_key(|same| order.iter().position(|tone| *tone == same.headline.tone));
         verdicts
     }
 }
@@ -267,10 +305,7 @@ impl Measured {
                 load,
                 ..Run::default()
             },
-            verdict: run
-                .verdict
-                .as_ref()
-                .map(|_| (headline.tone, headline.word, headline.reason)),
+            verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, headline)),
             probe: None,
             costs: Vec::new(),
             doubts: Vec::new(),
@@ -307,14 +342,19 @@ impl Measured {
             .load
             .as_ref()
             .is_some_and(|load| matches!(load.verdict, LoadVerdict::GeneratorBound(_)));
+        // The outcome of a violation hides that of this check.
+        let mut checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
+        let lacks_traffic =
+            checks.any(|check| check.name == "traffic" && check.status == CheckStatus::Inconclusive);
         for (fault, cost) in faults.iter().zip(&judged.costs) {
             let doubt = match fault.doubt() {
                 _ if is_stopped => Some("a violation has stopped it early".to_owned()),
                 Some(why) => Some(format!("a fault has not shown its effect: {why}")),
                 None if outcome == Outcome::Error => Some("it has ended with an error".to_owned()),
                 // An outage that does not end leaves a run without enough traffic, and must not vanish from the table for that.
-                None => (outcome == Outcome::Inconclusive && !cost.is_lower_bound)
-                    .then(|| "it is inconclusive".to_owned()),
+                None if cost.is_lower_bound => None,
+                None if outcome == Outcome::Inconclusive => Some("it is inconclusive".to_owned()),
+                None => lacks_traffic.then(|| "it had too little traffic".to_owned()),
             };
             self.costs.push(match doubt {
                 Some(_) => FaultCost {

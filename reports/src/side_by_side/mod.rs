@@ -13,7 +13,7 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-use record::{RecordError, Run, RunFolder};
+use record::{Outcome, RecordError, Run, RunFolder};
 
 pub use self::bench::{BENCH_FILE, Bench, BenchColumn};
 pub(crate) use self::column::{Column, Measured};
@@ -146,12 +146,8 @@ impl SideBySide {
 
     /// Whether a run has a violation.
     pub fn has_violation(&self) -> bool {
-        self.columns.iter().any(|column| {
-            column
-                .verdicts()
-                .iter()
-                .any(|(tone, ..)| *tone == crate::view::Tone::Bad)
-        })
+        let mut verdicts = self.columns.iter().flat_map(Column::verdicts);
+        verdicts.any(|same| same.outcome >= Outcome::Liveness)
     }
 
     /// Writes the page of each run that has none, so that every figure can lead to one.

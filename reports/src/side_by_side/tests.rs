@@ -4,8 +4,8 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use record::cost::FaultCost;
 use record::{
-    Counts, FaultWindow, Load, LoadPhase, LoadVerdict, Machine, Manifest, Outcome, Recovery, RunKind,
-    Timeline, Verdict, evidence_of,
+    Check, CheckStatus, Counts, FaultWindow, Load, LoadPhase, LoadVerdict, Machine, Manifest, Outcome,
+    Recovery, RunKind, Timeline, Verdict, evidence_of,
 };
 use serde_json::json;
 
@@ -176,7 +176,7 @@ fn a_store_is_not_told_from_itself() {
 #[test]
 fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
     type Change = fn(&mut Run);
-    let changes: [(Change, [bool; 2]); 5] = [
+    let changes: [(Change, [bool; 2]); 6] = [
         (|_| {}, [true, true]),
         (
             |run| run.load.as_mut().unwrap().verdict = LoadVerdict::GeneratorBound(String::new()),
@@ -188,6 +188,14 @@ fn a_number_that_its_run_disowns_is_left_out_but_never_a_loss() {
         ),
         (
             |run| run.verdict.as_mut().unwrap().outcome = Outcome::Error,
+            [false, false],
+        ),
+        (
+            |run| {
+                let verdict = run.verdict.as_mut().unwrap();
+                verdict.outcome = Outcome::Violation;
+                verdict.checks = vec![Check::new("traffic", CheckStatus::Inconclusive, String::new())];
+            },
             [false, false],
         ),
         (

@@ -21,6 +21,7 @@ pub(crate) enum Tone {
 }
 
 /// The verdict at the top.
+#[derive(Debug)]
 pub(crate) struct Headline {
     pub(crate) tone: Tone,
     pub(crate) word: &'static str,

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use reports::internal::{Bench, SideBySide};
 use reports::record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed};
@@ -72,6 +73,15 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     assert!(bench("1", &["--with", "loses=1"], 2).contains("holds another benchmark"));
     fs::write(&scenario, SCENARIO.replace("100/s", "200/s")).unwrap();
     assert!(bench("1", &[], 2).contains("holds another benchmark"));
+
+    // The losses also count if their run has ended with an error.
+    let mut record = Bench::read(&scratch.out()).unwrap().unwrap();
+    let column = &mut record.columns[0];
+    column.finished.remove("paused/1").unwrap();
+    column.failures.insert("paused".into(), "the disk is full".into());
+    record.write(&scratch.out()).unwrap();
+    let markdown = SideBySide::read(&[scratch.out()]).unwrap().markdown();
+    assert!(markdown.contains("| 25 |"), "{markdown}");
     scratch.wait_until_gone();
 }
 
