@@ -118,8 +118,11 @@ fn no_output_of_a_suite_counts_it_as_passed() {
         }],
         ..Suite::default()
     };
-    for text in [reports::suite::table(&suite), reports::suite::markdown(&suite)] {
-        let parts = ["0 of 1 run passed, 1 allowed anomaly", " 0/1", HEADLINE];
+    for (text, passed) in [
+        (reports::suite::table(&suite), " 0/1\n"),
+        (reports::suite::markdown(&suite), "| 0/1 |"),
+    ] {
+        let parts = ["0 of 1 run passed, 1 allowed anomaly", passed, HEADLINE];
         assert!(parts.iter().all(|part| text.contains(part)), "{text}");
     }
     assert!(

@@ -14,7 +14,7 @@ use reports::internal::{
     Finding, SideBySide, append_markdown, columns_of, comparison_markdown, findings_between, for_people,
     open_output, page_of_comparison, read_columns, wants_columns,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::compare_gates::{Gates, code_of};
 use super::compared_checks::ComparedChecks;
@@ -233,24 +233,11 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     if let Some((path, page)) = args.page.as_ref().zip(page) {
         let comparison = (!blocked).then(|| comparison.clone());
         let html = page_of_comparison(&sides, differences.clone(), comparison, args.noise.0, &failures);
-        let result = page.write(html.as_bytes());
-        written(
-            result.map_err(|error| format!("cannot write {}: {error}", path.display())),
-            code,
-        )?;
+        write_page(&page, path, &html, code)?;
     }
-    let code = sides.base.iter().chain(&sides.new).fold(code, |code, run| {
-        let load = run.run.load.as_ref();
-        load.map_or(code, |load| Tally::of(load).exit_code(&run.label, code))
-    });
+    let code = with_tallies(code, &sides);
     if args.json {
-        let mut document = json!({
-            "base": labels(&sides.base),
-            "new": labels(&sides.new),
-            "forced": args.force,
-            "findings": findings,
-            "differences": differences.iter().map(|(run, difference)| json!({"run": run, "difference": difference})).collect::<Vec<_>>(),
-        });
+        let mut document = json_of_sides(&sides, &findings, &differences, args.force);
         match ratios {
             // The targets do not compete here: only their ratios matter.
             Some(ratios) => document["ratios"] = ratios.json,
@@ -277,6 +264,25 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     findings.push(result);
     edges::streams::print_wrapped(findings.join("\n"));
     Ok(code)
+}
+
+/// The part of the document that a comparison and a check of ratios share.
+fn json_of_sides(
+    sides: &Sides,
+    findings: &[String],
+    differences: &[(String, Difference)],
+    is_forced: bool,
+) -> Value {
+    let differences = differences
+        .iter()
+        .map(|(run, difference)| json!({"run": run, "difference": difference}));
+    json!({
+        "base": labels(&sides.base),
+        "new": labels(&sides.new),
+        "forced": is_forced,
+        "findings": findings,
+        "differences": Vec::from_iter(differences),
+    })
 }
 
 /// The columns, if there are more than two or they are asked for.
@@ -314,11 +320,7 @@ fn show_columns(
         if args.is_live() {
             columns.render_runs()?;
         }
-        let result = page.write(columns.page(page.is_file().then_some(path)).as_bytes());
-        written(
-            result.map_err(|error| format!("cannot write {}: {error}", path.display())),
-            code,
-        )?;
+        write_page(&page, path, &columns.page(page.is_file().then_some(path)), code)?;
     }
     if args.json {
         edges::streams::print(format!("{:#}\n", columns.json()));
@@ -332,6 +334,14 @@ fn output(path: Option<&Path>) -> Result<Option<Destination>, CommandError> {
     path.map(open_output)
         .transpose()
         .map_err(|error| CommandError::usage(error.trim_start_matches("error: ")))
+}
+
+fn write_page(page: &Destination, path: &Path, html: &str, code: u8) -> Result<(), CommandError> {
+    let result = page.write(html.as_bytes());
+    written(
+        result.map_err(|error| format!("cannot write {}: {error}", path.display())),
+        code,
+    )
 }
 
 /// A file that cannot be written fails the command, but does not hide the exit code of a finding.
@@ -436,6 +446,14 @@ fn with_checks(code: u8, checked: &ComparedChecks, fail_on: Option<FailOn>) -> u
         0 if !checked.inconclusive.is_empty() && fail_on == Some(FailOn::Undecided) => INVALID,
         code => code,
     }
+}
+
+/// The exit code, which is `code` unless no operation of some run has succeeded.
+fn with_tallies(code: u8, sides: &Sides) -> u8 {
+    sides.base.iter().chain(&sides.new).fold(code, |code, run| {
+        let load = run.run.load.as_ref();
+        load.map_or(code, |load| Tally::of(load).exit_code(&run.label, code))
+    })
 }
 
 /// Settings that this command chooses per trial, so they always differ.

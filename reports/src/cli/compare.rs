@@ -8,7 +8,7 @@ use serde_json::json;
 use super::findings::{Finding, FindingKind, findings_between, findings_in};
 use super::sides::{ComparisonArgs, RecordedRun, Sides};
 use super::sides::{columns_of, deciding_checks_of, for_people, read_columns};
-use super::{CommandError, print, print_path, write_columns, write_page};
+use super::{CommandError, place_of, print, print_path, write_page};
 use crate::compare::{Comparison, Difference, NOISE, Trial, checks, compare};
 use crate::detail::Detail;
 use crate::html::{ComparedRuns, ComparisonHeadline, Note, comparison_page};
@@ -75,7 +75,7 @@ impl CompareArgs {
 
     fn show(self, columns: &SideBySide) -> Result<(), CommandError> {
         let out = self.out.unwrap_or_else(|| "comparison.html".into());
-        write_columns(columns, &out)?;
+        write_page(&out, &columns.page(place_of(&out)))?;
         if self.json {
             return Ok(print(format!("{:#}\n", columns.json()))?);
         }

@@ -154,7 +154,7 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     if let Some(columns) = SideBySide::of_directory(&path)? {
         let out = out.unwrap_or_else(|| path.join(RESULTS_PAGE));
         columns.render_runs()?;
-        write_columns(&columns, &out)?;
+        write_page(&out, &columns.page(place_of(&out)))?;
         return print_path(&out);
     }
     let folder = recorded::open(run)?;
@@ -163,8 +163,7 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let path = match out {
         None => write_report(&folder, &run)?,
         Some(path) => {
-            let is_stream = Destination::of(&path).is_ok_and(|written| written.is_stdout());
-            let judged = JudgedRun::read(&folder, &run).placed_at((!is_stream).then_some(&path), &folder);
+            let judged = JudgedRun::read(&folder, &run).placed_at(place_of(&path), &folder);
             write_page(&path, &judged.page(&Detail::read(&folder, &run)))?;
             path
         }
@@ -172,14 +171,14 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     print_path(&path)
 }
 
-fn write_columns(columns: &SideBySide, page: &Path) -> Result<(), CommandError> {
+/// The place from which the links of a page start; none if it goes to standard output.
+fn place_of(page: &Path) -> Option<&Path> {
     let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
-    write_page(page, &columns.page((!is_stream).then_some(page)))
+    (!is_stream).then_some(page)
 }
 
 fn render_hunt(hunt: &Hunt, folder: &Path, page: &Path) -> Result<(), CommandError> {
-    let is_stream = Destination::of(page).is_ok_and(|written| written.is_stdout());
-    let way = way_from(page, folder).filter(|_| !is_stream);
+    let way = place_of(page).and_then(|page| way_from(page, folder));
     write_page(
         page,
         &hunt_page(hunt, Some(folder), &way.map_or(Links::None, Links::Folder)),

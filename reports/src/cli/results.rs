@@ -10,7 +10,7 @@ use edges::say;
 use record::{Hunt, Suite};
 
 use crate::formats::hunt;
-use crate::side_by_side::SideBySide;
+use crate::side_by_side::{RESULTS_PAGE, SideBySide};
 use crate::suite::{self, NotWritten, SUMMARY_BYTES_MAX};
 
 /// GitHub shows the contents of the file in this variable on the page of the job.
@@ -73,7 +73,7 @@ impl ResultArgs {
 
     /// Whether there is a place for Markdown.
     pub fn has_summary(&self) -> bool {
-        self.summary.is_some() || std::env::var_os(STEP_SUMMARY).is_some_and(|path| !path.is_empty())
+        self.summary.is_some() || step_summary().is_some()
     }
 
     /// Checks before the first run that the files are writable. Returns an error message.
@@ -111,9 +111,12 @@ impl ResultArgs {
     pub fn append_costs(&self, runs: &SideBySide) -> Result<(), String> {
         let opened = self.summary.as_deref().zip(self.opened_summary.as_ref());
         append_markdown(opened, |room| {
-            Some(runs.costs_markdown())
-                .filter(|text| text.len() <= room)
-                .unwrap_or_default()
+            let costs = runs.costs_markdown();
+            if costs.len() <= room {
+                return costs;
+            }
+            say!("note: the summary has no room for the costs of the faults; they are in {RESULTS_PAGE}");
+            String::new()
         })
     }
 
@@ -124,13 +127,20 @@ impl ResultArgs {
     }
 }
 
+/// The file with the summary of this step on GitHub.
+fn step_summary() -> Option<PathBuf> {
+    std::env::var_os(STEP_SUMMARY)
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+}
+
 /// Appends Markdown to an opened file, or else to the summary of a step on GitHub. `within` gives it in a number of bytes, if it can.
 pub fn append_markdown(
     opened: Option<(&Path, &Destination)>,
     within: impl FnOnce(usize) -> String,
 ) -> Result<(), String> {
-    let step_summary = std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty());
-    let step_summary = step_summary.as_deref().map(Path::new);
+    let step_summary = step_summary();
+    let step_summary = step_summary.as_deref();
     let Some(path) = opened.map(|(path, _)| path).or(step_summary) else {
         return Ok(());
     };

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use engine::auxiliary::FIRST_AUXILIARY_PROCESS;
 use record::cost::FaultCost;
 use record::hlog::IntervalLog;
 use record::statistics::{percentile_rank, supported_rank};
@@ -15,8 +16,6 @@ use super::writes::{AckedWrite, Writes};
 const OUTAGE_MIN: Nanos = 100_000_000;
 /// Lost writes that were acknowledged at most this far apart belong to one period.
 pub(crate) const LOSS_GAP_MAX: Nanos = 500_000_000;
-/// Processes from this one on are auxiliary clients and probes, which may ask a node that the load cannot use.
-const FIRST_AUXILIARY_PROCESS: u64 = 1 << 40;
 const P99: u32 = 990_000;
 
 /// An acknowledged write that the final reads lack.
@@ -267,6 +266,7 @@ struct Requests<'a> {
 
 impl<'a> Requests<'a> {
     fn of(observed: &Observed<'a>, is_of_kind: fn(Function) -> bool) -> Requests<'a> {
+        // Auxiliary clients and probes may ask a node that the load cannot use.
         let is_meant = |event: &Event| event.process < FIRST_AUXILIARY_PROCESS && is_of_kind(event.f);
         let of_load = observed.events.iter().filter(|event| is_meant(event));
         let before_final_reads =

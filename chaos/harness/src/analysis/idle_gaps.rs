@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use record::{Event, EventKind, Nanos};
 
 use super::Period;
+use super::invocations::ended;
 
 /// Of random arrivals, one gap in 30,000 is longer than this many times their median gap.
 const MEDIANS_MAX: u64 = 15;
@@ -24,20 +25,14 @@ pub(super) struct IdleGaps<'a> {
 impl<'a> IdleGaps<'a> {
     /// A request that takes `slow` or longer is not served promptly.
     pub(super) fn of(events: impl Iterator<Item = &'a Event>, slow: Nanos) -> IdleGaps<'a> {
-        let (mut invoked, mut acks) = (HashMap::new(), Vec::new());
+        let mut acks = Vec::new();
         let mut unserved: HashMap<_, Vec<Period>> = HashMap::new();
-        for event in events {
-            if event.kind == EventKind::Invoke {
-                invoked.insert(event.process, event.time);
-            } else if let Some(from) = invoked.remove(&event.process) {
-                let (node, until) = (event.node.as_deref(), event.time);
-                acks.extend((event.kind == EventKind::Ok).then_some((until, node)));
-                // A compare-and-swap that has found another value fails without an error.
-                if (event.kind != EventKind::Ok && event.error.is_some())
-                    || until.saturating_sub(from) >= slow
-                {
-                    unserved.entry(node).or_default().push(Period { from, until });
-                }
+        for (from, event) in ended(events) {
+            let (node, until) = (event.node.as_deref(), event.time);
+            acks.extend((event.kind == EventKind::Ok).then_some((until, node)));
+            // A compare-and-swap that has found another value fails without an error.
+            if (event.kind != EventKind::Ok && event.error.is_some()) || until.saturating_sub(from) >= slow {
+                unserved.entry(node).or_default().push(Period { from, until });
             }
         }
         for requests in unserved.values_mut() {

@@ -31,10 +31,12 @@ impl Invocations {
 }
 
 /// The start and the last event of each operation that has ended, in the order of those events.
-pub(crate) fn ended(events: &[Event]) -> impl Iterator<Item = (Nanos, &Event)> {
+pub(crate) fn ended<'a>(
+    events: impl IntoIterator<Item = &'a Event>,
+) -> impl Iterator<Item = (Nanos, &'a Event)> {
     let mut open = Invocations::default();
     events
-        .iter()
+        .into_iter()
         .filter_map(move |event| Some((open.pair(event)?, event)))
 }
 

@@ -22,7 +22,9 @@ pub(super) use self::write::name_of;
 use self::write::{Stamped, Write, padded};
 use super::nodes::Nodes;
 use super::refusal::{self, has_reason, is_not_executed};
-use super::{Arguments, Report, Request, Response, Step, StepResult, draw, session_key};
+use super::{
+    Arguments, FIRST_AUXILIARY_PROCESS, Report, Request, Response, Step, StepResult, draw, session_key,
+};
 use crate::groups::ShapeControl;
 
 /// Pause between two operations.
@@ -37,8 +39,6 @@ const RESEND_PROBABILITY: f64 = 0.3;
 const CLOSE_PROBABILITY: f64 = 0.003;
 /// With varied arguments, one of the first this many values is empty. Only one is, so that each value shows which write it is from.
 const VALUES_BEFORE_EMPTY_MAX: u64 = 300;
-/// Process numbers of sessions start here, above the process numbers of any load.
-const FIRST_PROCESS: u64 = 1 << 40;
 /// Process numbers for each session. After an operation with an unknown outcome, the session uses the next one.
 const PROCESSES_PER_SESSION: u64 = 1 << 20;
 
@@ -113,7 +113,7 @@ impl Session {
         let mut rng = ChaCha8Rng::seed_from_u64(seed.rotate_left(16) ^ u64::from(number));
         Session {
             key: session_key(prefix, number),
-            process: FIRST_PROCESS + u64::from(number) * PROCESSES_PER_SESSION,
+            process: FIRST_AUXILIARY_PROCESS + u64::from(number) * PROCESSES_PER_SESSION,
             nodes,
             empty_value: (arguments != Arguments::Fixed)
                 .then(|| rng.random_range(1..=VALUES_BEFORE_EMPTY_MAX)),
