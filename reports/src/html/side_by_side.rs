@@ -64,7 +64,7 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
             h1 { (all.title()) }
             p.muted {
                 "Measured by Whitewater, as the clients saw it."
-                @if all.columns.iter().any(|column| column.label.store.starts_with("raft ")) { " The store “raft” is its own reference store." }
+                @if all.columns.iter().any(|column| column.label.store.starts_with("raft ")) { " “raft” is Whitewater’s own store, and not for production." }
                 " " a href="#method" { "Method and machine" }
             }
         }
@@ -90,7 +90,7 @@ fn page(all: &SideBySide, path: Option<&Path>) -> String {
 fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
     let columns = figures.columns;
     let headings = Vec::from_iter(
-        [Text("")]
+        [Text("median (interval)")]
             .into_iter()
             .chain(columns.iter().map(|column| Text(&column.name))),
     );
@@ -106,7 +106,8 @@ fn matrix(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
             tr { th scope="row" { "did that hold?" } @for column in columns { td { (verdicts(column, links)) } } }
         }
         @if figures.speeds.iter().any(|speed| speed.peak.is_some()) {
-            tr { th scope="row" { "highest throughput" } @for speed in &figures.speeds { td { (links.figure(speed.peak, "")) } } }
+            @let has_bound = figures.speeds.iter().any(|speed| speed.peak.is_some_and(|peak| peak.is_lower_bound));
+            tr { th scope="row" { "highest throughput" @if has_bound { div.muted.small { "≥: limit not reached" } } } @for speed in &figures.speeds { td { (links.figure(speed.peak, "")) } } }
         }
         @for row in figures.faults.iter().take(FAULT_ROWS_MAX) { (fault_row(figures, row, links)) }
     };

@@ -6,7 +6,7 @@ use record::{Nanos, format};
 use super::axis::{LEFT, RIGHT, ValueAxis, WIDTH, px};
 use super::chart;
 use super::side_by_side::RunLinks;
-use crate::side_by_side::{Estimate, Figures, Speed};
+use crate::side_by_side::{Estimate, Figures, Point, Speed};
 
 const TOP: f64 = 8.0;
 const HEIGHT: f64 = 135.0;
@@ -42,12 +42,9 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Marku
     let percentile = if has_tails { "p99" } else { "p50" };
     let lines = Vec::from_iter(figures.speeds.iter().map(|speed| {
         let points = speed.points.iter();
-        Vec::from_iter(points.filter_map(|point| {
-            Some((
-                point.throughput.median,
-                if has_tails { point.p99? } else { point.p50? },
-            ))
-        }))
+        Vec::from_iter(
+            points.filter_map(|point| Some((point, if has_tails { point.p99? } else { point.p50? }))),
+        )
     }));
     let latencies = || lines.iter().flatten().map(|(_, latency)| latency);
     let (low, high) = (
@@ -60,7 +57,7 @@ pub(super) fn figure(figures: &Figures<'_>, links: RunLinks<'_>) -> Option<Marku
         lines
             .iter()
             .flatten()
-            .map(|(rate, _)| *rate)
+            .map(|(point, _)| point.throughput.median)
             .chain(peaks)
             .filter(|rate| *rate > 0.0),
     );
@@ -106,28 +103,39 @@ fn tick(rate: f64) -> String {
 
 fn line(
     speed: &Speed<'_>,
-    points: &[(f64, Estimate<'_>)],
+    points: &[(&Point<'_>, Estimate<'_>)],
     rates: &Rates,
     axis: &ValueAxis,
     links: RunLinks<'_>,
 ) -> Markup {
-    let at = |(rate, latency): &(f64, Estimate<'_>)| {
-        format!("{} {}", px(rates.x(*rate)), px(axis.y(latency.median)))
+    let at = |point: &Point<'_>, latency: &Estimate<'_>| {
+        format!(
+            "{} {}",
+            px(rates.x(point.throughput.median)),
+            px(axis.y(latency.median))
+        )
     };
+    let steps = points.iter().enumerate().map(|(number, (point, latency))| {
+        let is_joined = points[..number]
+            .last()
+            .is_some_and(|(before, _)| speed.are_neighbours(before, point));
+        format!("{}{}", if is_joined { 'L' } else { 'M' }, at(point, latency))
+    });
+    let path = String::from_iter(steps);
     let limit = speed
         .peak
         .filter(|peak| !peak.is_lower_bound && peak.median > 0.0);
     html! {
-        @if !points.is_empty() { path d=(format!("M{}", Vec::from_iter(points.iter().map(at)).join("L"))) {} }
+        @if !points.is_empty() { path d=(path) {} }
         @if let Some(peak) = limit {
             path.limit d=(format!("M{} {}V{}", px(rates.x(peak.median)), px(TOP), px(BOTTOM))) { title { "at most " (peak.text()) } }
         }
-        @for (rate, latency) in points {
-            @let x = px(rates.x(*rate));
+        @for (point, latency) in points {
+            @let x = px(rates.x(point.throughput.median));
             a href=[links.to(latency.run)] {
-                title { (format::rate(*rate)) ": " (latency.text()) }
+                title { (format::rate(point.throughput.median)) ": " (latency.text()) }
                 path.spread d=(format!("M{x} {}V{}", px(axis.y(latency.low)), px(axis.y(latency.high)))) {}
-                path.dot d=(format!("M{}h0", at(&(*rate, *latency)))) {}
+                path.dot d=(format!("M{}h0", at(point, latency))) {}
             }
         }
     }

@@ -54,6 +54,8 @@ pub(crate) struct SameVerdict<'a> {
     pub(crate) headline: &'a Headline,
     pub(crate) first: &'a Measured,
     pub(crate) count: usize,
+    /// The scenario of all of them, unless the runs of the column have no other, or these have passed.
+    scenario: Option<&'a str>,
     /// The number of runs in the column that have any verdict.
     pub(crate) judged: usize,
 }
@@ -64,7 +66,9 @@ impl fmt::Display for SameVerdict<'_> {
             self.headline.word.to_lowercase(),
             format::count(self.judged, "run"),
         );
-        write!(f, "{word} in {} of {runs}", self.count)
+        write!(f, "{word} in {} of {runs}", self.count)?;
+        self.scenario
+            .map_or(Ok(()), |scenario| write!(f, " ({scenario})"))
     }
 }
 
@@ -242,7 +246,13 @@ impl Column {
         let groups = repeats::grouped(&judged, |((_, headline), _)| headline.word);
         let mut verdicts = Vec::from_iter(groups.iter().map(|same| {
             let ((outcome, headline), first) = *same[0];
+            let is_alike = |run: &Measured| run.scenario() == first.scenario();
+            let tells_apart =
+                same.iter().all(|(_, run)| is_alike(run)) && !judged.iter().all(|(_, run)| is_alike(run));
             SameVerdict {
+                scenario: first
+                    .scenario()
+                    .filter(|_| tells_apart && headline.tone != Tone::Good),
                 outcome: *outcome,
                 headline,
                 first,

@@ -22,6 +22,8 @@ pub(crate) struct Speed<'a> {
     pub(crate) points: Vec<Point<'a>>,
     /// The highest throughput at any rate. It is a lower bound unless the store has fallen behind at some rate.
     pub(crate) peak: Option<Estimate<'a>>,
+    /// The offered rate of each run of `loadgen`, also of those that are left out.
+    tried: Vec<f64>,
 }
 
 /// The runs at one rate.
@@ -158,6 +160,12 @@ impl<'a> FaultRow<'a> {
 }
 
 impl<'a> Speed<'a> {
+    /// Whether no rate between two points was tried. A line between others would show latencies that their runs do not.
+    pub(crate) fn are_neighbours(&self, lower: &Point<'_>, higher: &Point<'_>) -> bool {
+        let (from, until) = (lower.offered, higher.offered.unwrap_or(f64::INFINITY));
+        !self.tried.iter().any(|rate| from < Some(*rate) && *rate < until)
+    }
+
     fn of(column: &'a Column) -> Speed<'a> {
         let mut probes = Vec::from_iter(column.runs.iter().filter_map(|run| Some((run.probe?, run))));
         let rate = |(probe, _): &(super::column::Probe, &Measured)| probe.offered.unwrap_or(f64::INFINITY);
@@ -199,7 +207,11 @@ impl<'a> Speed<'a> {
                 .map(|point| point.throughput)
                 .max_by(|one, other| one.median.total_cmp(&other.median))
         };
+        let loads = column.runs.iter().filter(|run| run.scenario().is_none());
         Speed {
+            tried: loads
+                .filter_map(|run| run.conditions.load.as_ref()?.rate)
+                .collect(),
             peak: peak.map(|peak| Estimate {
                 is_lower_bound: !is_saturated,
                 ..peak

@@ -57,7 +57,7 @@ fn best(figures: &Figures<'_>, estimates: &[Option<Estimate<'_>>]) -> Option<Str
         _ if repeated.count() < 2 => format!("too few runs to tell; that needs {RUNS_MIN} of each"),
         ..=NAMES_MAX => format!("no clear difference between {}", listed(&unbeaten)),
         _ if beaten.is_empty() => "no clear difference".to_owned(),
-        _ => format!("no clear difference between all but {}", listed(&beaten)),
+        _ => format!("no clear best; worse: {}", listed(&beaten)),
     })
 }
 
@@ -106,7 +106,7 @@ fn losses(figures: &Figures<'_>) -> Vec<String> {
         others.push((kind, column.name.as_str()));
     }
     if lines.is_empty() && others.iter().all(|(kind, _)| *kind == NONE) {
-        return vec!["none, by any store".to_owned()];
+        return vec!["none in these runs".to_owned()];
     }
     let kinds = repeats::grouped(others, |(kind, _)| *kind).into_iter();
     lines.extend(kinds.map(|same| {

@@ -18,7 +18,7 @@ use record::{Outcome, RecordError, Run, RunFolder};
 pub use self::bench::{BENCH_FILE, Bench, BenchColumn};
 pub(crate) use self::column::{Column, Measured};
 pub(crate) use self::estimate::{Estimate, INTERVALS};
-pub(crate) use self::figures::{FaultRow, Figures, Speed, offered};
+pub(crate) use self::figures::{FaultRow, Figures, Point, Speed, offered};
 pub(crate) use self::leaders::answers;
 use crate::compare::{Difference, differences};
 

@@ -316,3 +316,39 @@ fn a_load_that_overwrites_its_keys_cannot_say_that_none_was_lost() {
         ]
     );
 }
+
+#[test]
+fn a_bad_verdict_names_its_scenario_and_the_only_worse_store_is_not_taken_for_the_best() {
+    let column = |store, millis| {
+        let stuck = faulted(store, &[], |run| {
+            run.manifest.as_mut().unwrap().name = "cut".into();
+            run.verdict.as_mut().unwrap().outcome = Outcome::Liveness;
+        });
+        Vec::from_iter(
+            (0..3)
+                .map(|_| faulted(store, &[(millis, 0)], |_| {}))
+                .chain([stuck]),
+        )
+    };
+    let stores = [("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 9000)];
+    let all = side_by_side(stores.map(|(store, millis)| column(store, millis)));
+    assert_eq!(
+        answered(&all),
+        ["fault 0: no clear best; worse: e (9.00 s)", "none in these runs"]
+    );
+    let verdicts = "verdicts: liveness violation in 1 of 4 runs (cut), pass in 3 of 4 runs\n";
+    assert!(all.text().contains(verdicts), "{}", all.text());
+}
+
+#[test]
+fn a_curve_has_a_gap_where_a_rate_is_left_out() {
+    let valid = |rate| probe("a", rate, rate, LoadVerdict::Valid);
+    let bound = probe("a", 4000, 4000, LoadVerdict::GeneratorBound(String::new()));
+    let all = side_by_side([vec![valid(1000), valid(2000), bound, valid(8000)]]);
+    let speed = &Figures::of(&all).speeds[0];
+    let joined = speed
+        .points
+        .windows(2)
+        .map(|pair| speed.are_neighbours(&pair[0], &pair[1]));
+    assert_eq!(Vec::from_iter(joined), [true, false]);
+}
