@@ -6,12 +6,13 @@
 mod arguments;
 mod plan;
 
+use std::collections::HashMap;
 use std::error::Error;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use edges::signals::Signal;
 use nix::unistd::Pid;
@@ -42,6 +43,8 @@ struct Benchmark<'a> {
     plan: Plan<'a>,
     root: PathBuf,
     record: Bench,
+    /// How long the last measurement has taken, by step and column. Some stores start more slowly than the plan assumes.
+    took: HashMap<(usize, usize), Duration>,
 }
 
 pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
@@ -56,7 +59,13 @@ pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
             Some(out) => out.clone(),
             None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), "bench", unix_time_ms())?,
         };
-        Benchmark { plan, root, record }.measure(arguments.rounds)
+        Benchmark {
+            plan,
+            root,
+            record,
+            took: HashMap::new(),
+        }
+        .measure(arguments.rounds)
     };
     super::exit_code(measure())
 }
@@ -119,10 +128,12 @@ impl Benchmark<'_> {
                 number + 1,
                 turns.len()
             ));
+            let began = Instant::now();
             let (result, directory) = (
                 runtime.block_on(self.take(*turn, &mut interrupt))?,
                 self.directory_of(*turn),
             );
+            self.took.insert((turn.step, turn.column), began.elapsed());
             let column = &mut self.record.columns[turn.column];
             match result {
                 _ if *interrupt.borrow() => {}
@@ -165,10 +176,12 @@ impl Benchmark<'_> {
     }
 
     fn time_for(&self, turns: &[Turn]) -> String {
-        let lengths = turns
-            .iter()
-            .filter(|turn| !self.has_failed(**turn))
-            .map(|turn| self.plan.steps[turn.step].length);
+        let lengths = turns.iter().filter(|turn| !self.has_failed(**turn)).map(|turn| {
+            *self
+                .took
+                .get(&(turn.step, turn.column))
+                .unwrap_or(&self.plan.steps[turn.step].length)
+        });
         format!("{} min", lengths.sum::<Duration>().as_secs().div_ceil(60))
     }
 
