@@ -237,30 +237,30 @@ fn speeds(figures: &Figures<'_>, links: RunLinks<'_>) -> Markup {
 
 fn method(all: &SideBySide) -> Markup {
     let runs = all.columns.iter().flat_map(|column| &column.runs);
-    let machine = runs
-        .filter_map(|run| run.conditions.manifest.as_ref())
-        .next_back()
-        .map(|manifest| {
-            let machine = &manifest.machine;
-            let facts = [
-                machine.cpu.clone(),
-                machine.cores.map(|cores| format::count(cores, "core")),
-                machine.memory_bytes.map(format::bytes),
-                machine.os.clone(),
-                machine
-                    .fsync_p50
-                    .map(|median| format!("median fdatasync {}", format::duration(median))),
-            ];
-            let nodes = if machine.hosts.is_empty() {
-                ""
-            } else {
-                " The nodes ran on other hosts, which each run names."
-            };
-            format!(
-                "The machine: {}.{nodes}",
-                Vec::from_iter(facts.into_iter().flatten()).join(", ")
-            )
-        });
+    let mut manifests = runs.filter_map(|run| run.conditions.manifest.as_ref());
+    let syncs = manifests
+        .clone()
+        .filter_map(|manifest| Some(manifest.machine.fsync_p50? as f64));
+    let sync = record::statistics::median(&Vec::from_iter(syncs));
+    let machine = manifests.next_back().map(|manifest| {
+        let machine = &manifest.machine;
+        let facts = [
+            machine.cpu.clone(),
+            machine.cores.map(|cores| format::count(cores, "core")),
+            machine.memory_bytes.map(format::bytes),
+            machine.os.clone(),
+            sync.map(|median| format!("median fdatasync {}", format::duration(median as record::Nanos))),
+        ];
+        let nodes = if machine.hosts.is_empty() {
+            ""
+        } else {
+            " The nodes ran on other hosts, which each run names."
+        };
+        format!(
+            "The machine: {}.{nodes}",
+            Vec::from_iter(facts.into_iter().flatten()).join(", ")
+        )
+    });
     let command = html! { pre.command { code { (format::command(&all.command)) } } };
     html! {
         section #method {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use record::{Outcome, OutputFile, RecordError, io_error};
+use record::{Outcome, OutputFile, RecordError, RunFolder, io_error};
 use serde::{Deserialize, Serialize};
 
 /// The name of the file in the directory of a benchmark.
@@ -48,6 +48,12 @@ impl Bench {
     /// Reads the file in a directory, if there is one.
     pub fn read(directory: &Path) -> Result<Option<Bench>, RecordError> {
         record::read_document(&directory.join(BENCH_FILE))
+    }
+
+    /// Whether a run counts even if its measurement is not finished.
+    pub fn has_lost_writes(run: &RunFolder) -> bool {
+        let costs = run.read_costs().unwrap_or_default();
+        costs.iter().any(|cost| cost.lost_writes > Some(0))
     }
 
     /// Replaces the file in a directory.

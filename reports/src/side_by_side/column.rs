@@ -166,15 +166,14 @@ impl Column {
             .keys()
             .map(|step| directory.join(&column.folder).join(step));
         let mut folders = Vec::from_iter(finished.flat_map(|step| runs_in(&step, 1)));
-        // A run may have lost writes before it ended with an error.
-        let failed = column
-            .failures
+        // A run may have lost writes before it ended with an error, and a later try does not undo that.
+        let steps = column
+            .steps
             .keys()
             .map(|step| directory.join(&column.folder).join(step));
-        for run in failed.flat_map(|step| runs_in(&step, 1)) {
-            let costs = run.read_costs().unwrap_or_default();
+        for run in steps.flat_map(|step| runs_in(&step, 1)) {
             let is_new = folders.iter().all(|known| known.path() != run.path());
-            folders.extend((is_new && costs.iter().any(|cost| cost.lost_writes > Some(0))).then_some(run));
+            folders.extend((is_new && Bench::has_lost_writes(&run)).then_some(run));
         }
         let mut read = Column::new(
             if folders.is_empty() {

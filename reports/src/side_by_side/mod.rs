@@ -48,7 +48,12 @@ impl SideBySide {
                 continue;
             };
             for column in &bench.columns {
-                all.columns.push(Column::of_bench(directory, &bench, column)?);
+                let mut read = Column::of_bench(directory, &bench, column)?;
+                // Two benchmarks of the same stores have the same folders.
+                if directories.len() > 1 {
+                    read.name = directory.join(&column.folder).display().to_string();
+                }
+                all.columns.push(read);
             }
             if directories.len() == 1 {
                 // It may have gone on on another machine.

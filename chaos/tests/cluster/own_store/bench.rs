@@ -74,7 +74,7 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     fs::write(&scenario, SCENARIO.replace("100/s", "200/s")).unwrap();
     assert!(bench("1", &[], 2).contains("holds another benchmark"));
 
-    // The losses also count if their run has ended with an error.
+    // The losses also count if their run has ended with an error, and after it has been repeated.
     let mut record = Bench::read(&scratch.out()).unwrap().unwrap();
     let column = &mut record.columns[0];
     column.finished.remove("paused/1").unwrap();
@@ -82,6 +82,15 @@ fn a_benchmark_counts_planted_losses_outlives_a_missing_store_and_goes_on() {
     record.write(&scratch.out()).unwrap();
     let markdown = SideBySide::read(&[scratch.out()]).unwrap().markdown();
     assert!(markdown.contains("| 25 |"), "{markdown}");
+    fs::write(&scenario, SCENARIO).unwrap();
+    let said = bench("1", &[], 1);
+    assert!(said.contains("50 in all, by 2 of 2 faults"), "{said}");
+
+    let beside_another = SideBySide::read(&[scratch.out(), scratch.out()]).unwrap().text();
+    assert!(
+        beside_another.contains(&format!("({out}/1-forgetful)")),
+        "{beside_another}"
+    );
     scratch.wait_until_gone();
 }
 

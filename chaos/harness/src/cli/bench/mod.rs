@@ -220,7 +220,9 @@ impl Benchmark<'_> {
             .stdin(Stdio::null())
             .process_group(0);
         let ran = async {
-            if out.exists() {
+            if RunFolder::open(&out).is_ok_and(|run| Bench::has_lost_writes(&run)) {
+                fs::rename(&out, out.with_extension(format!("lost-{}", unix_time_ms())))?;
+            } else if out.exists() {
                 fs::remove_dir_all(&out)?;
             }
             fs::create_dir_all(out.parent().unwrap_or(&out))?;
