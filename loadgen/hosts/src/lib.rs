@@ -11,12 +11,15 @@
 //! This crate knows no store, no load and no fault.
 
 mod compat;
+pub mod encoding;
 pub mod http;
 pub mod place;
 pub mod proc;
 pub mod process;
 pub mod security;
 pub mod sockets;
+pub mod template;
+pub mod variables;
 pub mod yaml;
 
 /// A random number from the kernel, for ids and secrets. No seed reproduces it.

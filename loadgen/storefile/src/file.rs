@@ -75,6 +75,7 @@ impl StoreFile {
             source,
         })??;
         FileError::of(path, &file.text, check::implausibilities(file))?;
+        FileError::of(path, &file.text, check::misplaced_variables(file))?;
         file.warned.call_once(|| {
             for warning in check::unexpanded_variables(file) {
                 edges::say!(

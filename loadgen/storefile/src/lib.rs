@@ -3,7 +3,7 @@
 //! A [`StoreFile`] is valid, and lives as long as the process: clients, observers and verdicts refer to its texts.
 
 mod check;
-pub mod encoding;
+
 mod facts;
 mod file;
 pub mod model;
@@ -11,10 +11,10 @@ mod options;
 mod placeholders;
 mod schema;
 mod secrets;
-pub mod template;
 
 pub use facts::Port;
 pub use file::{FileError, StoreFile};
+pub use hosts::{encoding, template};
 pub use options::{PassedSetting, Settings, yaml_switch};
 pub use placeholders::{ARGUMENTS, NodeValues, Placeholders};
 pub use schema::schema;

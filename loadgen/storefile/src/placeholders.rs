@@ -3,6 +3,8 @@
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
+use hosts::variables;
+
 use crate::model::{Choice, List, Members, Text};
 use crate::{Settings, StoreFile, encoding, template};
 
@@ -85,11 +87,8 @@ impl Placeholders {
             (Some((target, _)), Some(name)) => return self.plain_value(*target, name),
             _ => {}
         }
-        if let Some(variable) = name
-            .strip_prefix("env.")
-            .filter(|variable| !variable.contains('.'))
-        {
-            return Some(std::env::var(variable).unwrap_or_default());
+        if let Some(value) = variables::value(name) {
+            return Some(value);
         }
         if let Some(options) = self.file.options.get(name) {
             let (each, passed) = (options.each.as_ref()?, self.file.passed(options, &self.settings));
@@ -105,8 +104,7 @@ impl Placeholders {
             return Some(lines.join("\n"));
         }
         if let Some(setting) = name.strip_prefix("with.") {
-            let default = || self.file.settings.get(setting).map(|default| &default.value);
-            return self.settings.get(setting).or_else(default).cloned();
+            return self.file.setting(&self.settings, setting);
         }
         match name {
             "here" => return Some(self.here.display().to_string()),

@@ -93,7 +93,7 @@ pub(super) fn name_errors(arguments: &RunArgs) -> Vec<String> {
 }
 
 fn has_target(arguments: &RunArgs, scenario: &Scenario) -> bool {
-    let wanted = arguments.store.target.as_ref();
+    let wanted = arguments.store.named();
     wanted.is_none_or(|wanted| *wanted == scenario.cluster.target.value)
 }
 
@@ -113,7 +113,7 @@ fn select(arguments: &RunArgs) -> Result<Vec<Selected>, Box<dyn Error>> {
             });
         }
     }
-    match (selected.is_empty(), &arguments.store.target) {
+    match (selected.is_empty(), arguments.store.named()) {
         (true, Some(store)) => Err(format!("the gallery has nothing about {store}").into()),
         _ => Ok(selected),
     }

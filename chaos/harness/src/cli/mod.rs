@@ -5,6 +5,7 @@ mod check;
 mod controls;
 mod display;
 mod doctor;
+mod drill;
 mod evidence;
 mod gallery;
 mod heal;
@@ -58,7 +59,8 @@ To begin:
   chaos run leader-kill      kill leaders under load, and look for lost writes
   chaos hunt --target etcd   search the installed etcd for bugs for ten minutes
   chaos bench --target etcd  measure its speed, and the cost of each fault
-  chaos new my-first         write a scenario of your own
+  chaos drill URL -- COMMAND test a running cluster while the command fails it over
+  chaos new my-first          write a scenario of your own
   chaos new --store my-db    describe a store of your own";
 
 const EXIT_CODES: &str = "\
@@ -76,6 +78,10 @@ struct Cli {
 enum Command {
     /// Run scenarios on real processes or in the simulator.
     Run(run::RunArgs),
+    /// Test a running cluster by its URL, with a command of yours as the fault.
+    ///
+    /// Without a command, it judges the faults that you make by hand, until you stop it.
+    Drill(drill::DrillArgs),
     /// Search a store for bugs for a given time, without a scenario.
     ///
     /// What is found is shrunk to a small scenario.
@@ -253,6 +259,7 @@ fn dispatch(command: Command) -> ExitCode {
         },
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),
         Command::Run(arguments) => run::main(arguments),
+        Command::Drill(arguments) => drill::main(arguments),
         Command::Hunt(arguments) => hunt::main(arguments),
         Command::Bench(arguments) => bench::main(&arguments),
         Command::Validate(arguments) => validate::main(&arguments),

@@ -32,6 +32,10 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
     if !matches!(finished.verdict().outcome, Outcome::Violation | Outcome::Liveness) {
         return String::new();
     }
+    if scenario.is_drill() {
+        // A drill has neither logs nor faults to leave out.
+        return String::new();
+    }
     let path = finished.folder.path().display().to_string();
     let flags = unrecorded_flags(arguments, scenario);
     let flags = Vec::from_iter(flags.iter().map(String::as_str));

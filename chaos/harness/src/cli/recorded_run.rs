@@ -175,6 +175,11 @@ impl RecordedRun {
             (workload.watches, workload.scans, workload.sessions) = (0.into(), 0.into(), 0.into());
         }
         scenario.demands = Demands::recorded(&manifest);
+        // `TrustArgs::confirm` asks for it.
+        (scenario.has_consent, scenario.cluster.url_files) = (true, arguments.access.files());
+        if let Some(Err(why)) = scenario.cluster.masked_login() {
+            return Err(refuse(&why));
+        }
         let allowed = parse(&manifest.command).and_then(|first| first.scale.scale().max_memory);
         scenario.memory_allowance = allowed.map_or(MemoryAllowance::Repeated, MemoryAllowance::Bytes);
         let place = load_place(&arguments)?;

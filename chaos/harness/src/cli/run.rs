@@ -17,8 +17,8 @@ use super::scale_args::ScaleArgs;
 use super::scheduler::Jobs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};
-use super::store_args::StoreArgs;
-use super::{sweep, usage_error};
+use super::store_args::{DrillAccessArgs, StoreArgs};
+use super::{drill, sweep, usage_error};
 use crate::runner::{Engine, RunOptions};
 
 const RECORDED_RUNS_MAX: u32 = 1000;
@@ -33,6 +33,8 @@ Examples:
   chaos run leader-isolated --target my-store.yaml
   # three nodes on the machines that lab.yaml names
   chaos run leader-isolated --on lab.yaml
+  # the commands in this scenario as faults of a running cluster
+  chaos run failover.yaml --target rediss://cache:6379 --allow-faults
   # the same scenario, larger and longer
   chaos run random-mix --nodes 5 --duration 10m
   # a hundred simulated runs, each with other faults
@@ -124,8 +126,7 @@ pub(super) struct RunArgs {
     /// there. `containers: { image: debian:12 }` starts containers with Podman or Docker, and
     /// `kubernetes: { context: …, namespace: …, image: … }` starts pods. Scenarios of a directory that are not possible
     /// there are skipped. With `ssh: { hosts: […], running: {} }`, `containers: { running: [etcd1, etcd2, etcd3] }` or
-    /// `kubernetes: { …, running: app=etcd }`, the external cluster there is tested, if it is one of etcd or of the
-    /// reference store.
+    /// `kubernetes: { …, running: app=etcd }`, the external cluster there is tested.
     #[arg(
         long,
         value_name = "FILE",
@@ -134,6 +135,8 @@ pub(super) struct RunArgs {
     )]
     pub(super) on: Option<PathBuf>,
 
+    #[command(flatten, next_help_heading = "A running cluster")]
+    pub(super) access: DrillAccessArgs,
     /// Extra argument for every node process; may be repeated.
     #[arg(
         long = "node-arg",
@@ -180,7 +183,10 @@ pub(super) struct RunArgs {
 impl RunArgs {
     /// Whether the runs need no host, server or address that serves only one at a time.
     fn is_local(&self) -> bool {
-        self.on.is_none() && self.toxiproxy.is_none() && self.proxy_api.is_none()
+        self.store.url().is_none()
+            && self.on.is_none()
+            && self.toxiproxy.is_none()
+            && self.proxy_api.is_none()
     }
 
     /// The jobs of a suite.
@@ -210,12 +216,19 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     }
     if !arguments.is_local() && arguments.suite_jobs() != Jobs::ONE {
         return usage_error(
-            "error: --on, --toxiproxy and --proxy-api serve one run at a time; leave --jobs out",
+            "error: a URL, --on, --toxiproxy and --proxy-api serve one run at a time; leave --jobs out",
         );
     }
     // Checks everything before the first run, so that an error in the last file does not waste the time of the
     // others.
-    let (place, store) = match (load_place(&arguments), arguments.store.store()) {
+    let (place, store) = match (
+        load_place(&arguments),
+        if arguments.gallery {
+            arguments.store.store()
+        } else {
+            arguments.store.store_unless_url()
+        },
+    ) {
         (Ok(place), Ok(store)) => (place, store),
         (Err(error), _) | (_, Err(error)) => return usage_error(error),
     };
@@ -225,6 +238,11 @@ pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     } else {
         select_scenarios(&arguments.scenarios, &conditions)
     };
+    if selected.iter().any(|one| one.scenario.is_drill()) {
+        // Two drills would disturb each other.
+        arguments.jobs = Some(Jobs::ONE);
+    }
+    errors.extend(selected.iter().filter_map(|one| drill::obstacle(&arguments, one)));
     errors.extend(arguments.out.as_deref().and_then(new_folder_error));
     if errors.is_empty() {
         errors.extend(arguments.results.open().err());
@@ -275,6 +293,8 @@ pub(super) fn options(
         command.extend(["--engine".to_owned(), arguments.engine.to_string()]);
     }
     command.extend(arguments.store.words());
+    command.extend(arguments.access.words());
+    command.extend(arguments.access.allow_faults.then(|| "--allow-faults".to_owned()));
     command.extend(arguments.scale.scale().words());
     if let Some(file) = &arguments.on {
         command.extend(["--on".to_owned(), file.display().to_string()]);

@@ -54,7 +54,7 @@ impl ScaleArgs {
     }
 }
 
-fn duration(text: &str) -> Result<Span, String> {
+pub(super) fn duration(text: &str) -> Result<Span, String> {
     let span: Span = text.parse()?;
     if span.0.is_zero() {
         return Err("a run of no length; write for example 30s".to_owned());

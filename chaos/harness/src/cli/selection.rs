@@ -14,12 +14,16 @@ use serde::de::IgnoredAny;
 
 use super::print_stderr;
 use super::run::RunArgs;
+use super::store_args::DrillAccessArgs;
 use crate::gallery;
 use crate::runner::Engine;
 use crate::scenario::{
     Demands, INCLUDED, Included, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity, Store,
     admit_here,
 };
+
+/// What messages call a scenario that is made from flags.
+const FLAGS: &str = "drill";
 
 /// A scenario to run.
 pub(super) struct SelectedScenario {
@@ -33,6 +37,8 @@ pub(super) struct SelectedScenario {
 pub(super) enum ScenarioSource {
     File(PathBuf),
     BuiltIn(&'static Included),
+    /// The text that the flags of `chaos drill` stand for.
+    Flags(String),
 }
 
 /// What the scenarios are to run on.
@@ -40,6 +46,10 @@ pub(super) enum ScenarioSource {
 pub(super) struct Conditions<'a> {
     /// Overrides the store that the scenarios name.
     pub(super) store: Option<&'a Store>,
+    /// Overrides their clusters with a running one.
+    pub(super) url: Option<&'a str>,
+    /// The consent and the files for a running cluster.
+    pub(super) access: DrillAccessArgs,
     /// Settings of the store, by name, which override the settings in the scenarios.
     pub(super) settings: &'a [(String, String)],
     pub(super) scale: Scale,
@@ -84,7 +94,8 @@ pub(super) fn select_scenarios(
             reports::count(others, "more scenario")
         ));
     }
-    let is_limited = conditions.place.is_some() || conditions.scale != Scale::default();
+    let is_limited =
+        conditions.place.is_some() || conditions.url.is_some() || conditions.scale != Scale::default();
     if is_limited && selected.is_empty() && errors.is_empty() {
         errors.push("error: no scenario is left to run; the notes above say why".to_owned());
     }
@@ -108,6 +119,8 @@ impl<'a> Conditions<'a> {
     ) -> Conditions<'a> {
         Conditions {
             store,
+            url: arguments.store.url(),
+            access: arguments.access.clone(),
             settings: &arguments.store.with,
             scale: arguments.scale.scale(),
             engine: arguments.engine,
@@ -120,14 +133,22 @@ impl<'a> Conditions<'a> {
     /// A built-in scenario, whatever files there are. Returns an error message if it cannot run.
     pub(super) fn select_built_in(&self, name: &str) -> Result<SelectedScenario, String> {
         let included = built_in().find(|included| included.name == name);
-        let source = ScenarioSource::BuiltIn(included.ok_or_else(|| unknown_scenario(Path::new(name)))?);
+        self.select_one(
+            name,
+            ScenarioSource::BuiltIn(included.ok_or_else(|| unknown_scenario(Path::new(name)))?),
+        )
+    }
+
+    /// Returns an error message if the scenario cannot run.
+    pub(super) fn select_one(&self, name: &str, source: ScenarioSource) -> Result<SelectedScenario, String> {
         match self.load(&source, false) {
             Ok(scenario) => Ok(self.select(name.to_owned(), source, scenario)),
             Err(Obstacle::Skip(error) | Obstacle::Error(error)) => Err(error),
         }
     }
 
-    fn select(&self, label: String, source: ScenarioSource, scenario: Scenario) -> SelectedScenario {
+    fn select(&self, label: String, source: ScenarioSource, mut scenario: Scenario) -> SelectedScenario {
+        (scenario.has_consent, scenario.cluster.url_files) = (self.access.allow_faults, self.access.files());
         let demands = source.demands().or_strict(self.is_strict);
         SelectedScenario {
             label,
@@ -139,11 +160,14 @@ impl<'a> Conditions<'a> {
     fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<Scenario, Obstacle> {
         let overrides = Overrides {
             store: self.store,
+            url: self.url,
             settings: self.settings,
             scale: self.scale,
         };
         let scenario = source.load(overrides).map_err(|error| match error.lack() {
-            Some(unsupported) if in_folder && self.store.is_some() => Obstacle::Skip(unsupported.to_owned()),
+            Some(unsupported) if in_folder && (self.store.is_some() || self.url.is_some()) => {
+                Obstacle::Skip(unsupported.to_owned())
+            }
             _ => match misfit(source, overrides, &error).filter(|_| in_folder) {
                 Some(why) => Obstacle::Skip(why),
                 None => Obstacle::Error(error.to_string()),
@@ -265,6 +289,7 @@ impl ScenarioSource {
             ScenarioSource::BuiltIn(included) => {
                 Scenario::parse_with(Path::new(included.name), included.text, overrides)
             }
+            ScenarioSource::Flags(text) => Scenario::parse_with(Path::new(FLAGS), text, overrides),
         }
     }
 
@@ -273,6 +298,7 @@ impl ScenarioSource {
         match self {
             ScenarioSource::File(path) => Demands::of_file(path, &self.text()),
             ScenarioSource::BuiltIn(included) => Demands::named_in(included.text),
+            ScenarioSource::Flags(text) => Demands::named_in(text),
         }
     }
 
@@ -281,6 +307,7 @@ impl ScenarioSource {
         match self {
             ScenarioSource::File(path) => reports::text_file::read(path).unwrap_or_default().into(),
             ScenarioSource::BuiltIn(included) => included.text.into(),
+            ScenarioSource::Flags(text) => text.clone().into(),
         }
     }
 }
@@ -290,6 +317,7 @@ impl fmt::Display for ScenarioSource {
         match self {
             ScenarioSource::File(path) => write!(f, "{}", path.display()),
             ScenarioSource::BuiltIn(included) => f.write_str(included.name),
+            ScenarioSource::Flags(_) => f.write_str(FLAGS),
         }
     }
 }
@@ -333,7 +361,7 @@ pub(super) fn scenario_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn is_store_file(path: &Path) -> bool {
     let text = reports::text_file::read(path).unwrap_or_default();
     let fields: BTreeMap<String, IgnoredAny> = parse_yaml(&text).unwrap_or_default();
-    fields.contains_key("node") && fields.contains_key("client")
+    (fields.contains_key("node") || fields.contains_key("kinds")) && fields.contains_key("client")
 }
 
 /// The name of the suite, which is named after its only scenario, or else its only directory.

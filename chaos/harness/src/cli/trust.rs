@@ -7,7 +7,7 @@ use reports::printable;
 
 use super::recorded_run::RecordedRun;
 use crate::runner::{Engine, hazards, is_sealed};
-use crate::scenario::STORE_FILE;
+use crate::scenario::{STORE_FILE, masked_url};
 
 #[derive(Debug, Args)]
 pub(super) struct TrustArgs {
@@ -62,6 +62,24 @@ fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
             "replace the placeholders as its store file says: read {}",
             copy.display()
         ));
+    }
+    // A seal shows who has written a command, and not that it may run again.
+    let scenario = &recorded.scenario.scenario;
+    for command in scenario
+        .commands()
+        .map(|words| format!("run the command `{words}`"))
+    {
+        if !actions.contains(&command) {
+            actions.push(command);
+        }
+    }
+    if let Some(url) = &scenario.cluster.url {
+        let files = reports::shell_command(&arguments.access.words());
+        actions.push(
+            format!("write to the running cluster at {} {files}", masked_url(url))
+                .trim_end()
+                .to_owned(),
+        );
     }
     if let Some(place) = recorded.place.as_ref().filter(|_| recorded.names_place) {
         let preview = place.preview(recorded.scenario.scenario.cluster.nodes.value as usize);

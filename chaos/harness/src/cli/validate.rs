@@ -95,7 +95,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
         // The scenarios may have mistakes too.
         Err(error) => (None, vec![error.to_string()]),
     };
-    let store = match arguments.store.store() {
+    let store = match arguments.store.store_unless_url() {
         Ok(store) => store,
         Err(error) => return usage_error([errors, vec![error]].concat().join("\n")),
     };
@@ -105,6 +105,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     let conditions = Conditions {
         engine: arguments.engine,
         store: store.as_ref(),
+        url: arguments.store.url(),
         settings: &arguments.store.with,
         scale: arguments.scale.scale(),
         place: place.as_ref(),
@@ -143,6 +144,7 @@ impl Preview {
         let nodes = scenario.cluster.nodes.value as usize;
         let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
             Some(preview) => (preview.hosts, preview.steps),
+            None if scenario.is_drill() => (scenario.cluster.addresses(), Vec::new()),
             None if arguments.engine == Engine::Sim => (vec!["the simulator".to_owned(); nodes], Vec::new()),
             None => (vec!["this machine".to_owned(); nodes], Vec::new()),
         };
@@ -152,6 +154,10 @@ impl Preview {
                 &scenario,
                 &running.ports(&scenario.cluster.target.info().usual_ports()),
             ),
+            None if scenario.is_drill() => vec![format!(
+                "write {}, only to keys of its own, and delete them",
+                WriteVolume::of(&scenario)
+            )],
             None => steps_if_managed(&scenario),
         });
         if scenario.lacks_failover_time() && arguments.engine == Engine::Process {
@@ -173,7 +179,7 @@ impl Preview {
             kind: "validate",
             name: selected.label.clone(),
             store: scenario.cluster.target.to_string(),
-            running: place.and_then(Inventory::running).is_some(),
+            running: place.and_then(Inventory::running).is_some() || scenario.is_drill(),
             seconds: scenario.duration.0.as_secs_f64(),
             seed: given.has_random_faults().then_some(seed),
             bytes_written: WriteVolume::of(&scenario).bytes(),

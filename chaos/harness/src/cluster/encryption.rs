@@ -38,7 +38,13 @@ impl Cluster {
         };
         let tls = external.tls.as_ref();
         let mut security = external.security.clone();
-        if tls.is_none() && !external.store.installation.survives_handshakes {
+        if !external.store.installation.survives_handshakes {
+            for node in (0..self.nodes.len()).filter(|_| tls.is_some()) {
+                let own = names_of(hosts.agents()[node].host(), external.addresses(node));
+                let given = tls.and_then(|tls| tls.server_name.clone());
+                let names = given.map_or_else(|| valid_names(&own).collect(), |name| vec![name]);
+                security = self.with_accepted_name(security, node, names).await?;
+            }
             return Ok(Encryption {
                 security,
                 ports: BTreeSet::new(),
@@ -63,14 +69,53 @@ impl Cluster {
             for_members.extend(shown.flatten().map(|certificate| (&*node_spec.name, certificate)));
             let own = names_of(hosts.agents()[node].host(), external.addresses(node));
             if let Some(name) = name_for_clients(tls, for_clients.as_ref(), &own).map_err(refusal)? {
-                let (_, observed) = self.observed(&self.nodes[node]);
-                security = security
-                    .with_server_name(&observed, name.clone())
-                    .with_server_name(&self.client_endpoints[node], name);
+                security = self.with_name(security, node, &name);
             }
         }
         check_members(&for_members)?;
         Ok(Encryption { security, ports })
+    }
+
+    /// Expects this name in the certificate of a node, at all addresses that lead to its port for clients.
+    fn with_name(&self, security: Security, node: usize, name: &ServerName<'static>) -> Security {
+        let port = self.plan.seats[node].ports[0];
+        let proxies = self
+            .links
+            .iter()
+            .filter(|link| link.port == port)
+            .map(|link| link.address.to_string());
+        let addresses = proxies.chain([self.address_for_clients(node)]);
+        addresses.fold(security, |security, address| {
+            security.with_server_name(&address, name.clone())
+        })
+    }
+
+    /// For a store whose protocol asks for TLS itself: the first of `names` with which its client gets an answer from a node.
+    async fn with_accepted_name(
+        &self,
+        security: Security,
+        node: usize,
+        names: Vec<ServerName<'static>>,
+    ) -> Result<Security, ClusterError> {
+        let mut errors = Vec::new();
+        for name in names {
+            let named = self.with_name(security.clone(), node, &name);
+            match self
+                .connect_as_client(&self.address_for_clients(node), &named)
+                .status(ANSWER_TIMEOUT)
+                .await
+            {
+                Ok(_) => return Ok(named),
+                Err(error) => errors.push(format!("as {}: {error}", name.to_str())),
+            }
+        }
+        Err(ClusterError::Process {
+            node: self.plan.seats[node].name.clone(),
+            what: format!(
+                "does not answer a client with TLS ({}); check `tls`, its `server_name`, and `token_file` in the file given with --on",
+                errors.join("; ")
+            ),
+        })
     }
 }
 
@@ -92,6 +137,12 @@ fn names_of(host: &str, addresses: &[Ipv4Addr]) -> Vec<String> {
     [name.to_owned()].into_iter().chain(addresses).collect()
 }
 
+fn valid_names(texts: &[String]) -> impl Iterator<Item = ServerName<'static>> {
+    texts
+        .iter()
+        .filter_map(|name| ServerName::try_from(name.clone()).ok())
+}
+
 /// The name for which the certificate of a node has to be valid: the user's `server_name`, or else one of its `own`. `None` without TLS.
 fn name_for_clients(
     tls: Option<&NodeTls>,
@@ -102,9 +153,11 @@ fn name_for_clients(
         (Some(tls), Some(shown)) => (tls, shown),
         (None, None) => return Ok(None),
         (None, Some(_)) => {
-            return Err("accepts only TLS from clients, which is possible with etcd: name the authority that has signed its \
+            return Err(
+                "accepts only TLS from clients: name the authority that has signed its \
                         certificate with `tls: { ca: FILE }` in the file given with --on"
-                .to_owned());
+                    .to_owned(),
+            );
         }
         (Some(_), None) => {
             return Err(
@@ -115,10 +168,7 @@ fn name_for_clients(
     if tls.server_name.is_some() {
         return Ok(tls.server_name.clone());
     }
-    let mut names = own
-        .iter()
-        .filter_map(|name| ServerName::try_from(name.clone()).ok());
-    match names.find(|name| shown.names(name)) {
+    match valid_names(own).find(|name| shown.names(name)) {
         Some(name) => Ok(Some(name)),
         None => Err(format!(
             "has a certificate that is valid for none of {}; name one that is in the certificates of all nodes with \

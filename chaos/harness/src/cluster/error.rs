@@ -121,6 +121,12 @@ pub enum ClusterError {
     /// The operation is not supported where the nodes run.
     #[error("this testbed cannot {0}")]
     Unsupported(String),
+    /// A command of the user has failed.
+    #[error("{0}")]
+    Command(String),
+    /// The cluster at a URL cannot be tested.
+    #[error("{0}")]
+    Url(String),
     /// Another host cannot be reached, or its agent refused a request.
     #[error(transparent)]
     Agent(#[from] AgentError),

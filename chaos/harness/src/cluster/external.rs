@@ -93,6 +93,32 @@ async fn lock(hosts: &Hosts, store: &ExternalStore) -> Result<(), ClusterError> 
     Ok(())
 }
 
+/// Finds the store on all hosts, or else the same store without the program that usually manages it.
+async fn look_for(
+    hosts: &Hosts,
+    store: ExternalStore,
+) -> Result<(ExternalStore, Vec<FoundStore>), ClusterError> {
+    let find = async |store: ExternalStore| {
+        let found = hosts
+            .request_all::<FoundStore>(|_| Request::FindStore(store.clone()))
+            .await;
+        found.map(|found| (store, found))
+    };
+    let (usual, manager) = (find(store.clone()).await, store.installation.main_port);
+    let Some(installation) = store.installation.unmanaged().filter(|_| usual.is_err()) else {
+        return Ok(usual?);
+    };
+    let unmanaged = find(ExternalStore {
+        installation,
+        ..store
+    })
+    .await;
+    // A manager that is missing on some hosts only has failed there.
+    let has_no_manager =
+        |(_, found): &(_, Vec<FoundStore>)| found.iter().all(|one| one.listening[manager].is_none());
+    Ok(unmanaged.ok().filter(has_no_manager).map_or(usual, Ok)?)
+}
+
 impl ExternalCluster {
     async fn find(
         hosts: &Hosts,
@@ -101,8 +127,7 @@ impl ExternalCluster {
         login: Option<Security>,
     ) -> Result<ExternalCluster, ClusterError> {
         lock(hosts, &store).await?;
-        let found = hosts.request_all::<FoundStore>(|_| Request::FindStore(store.clone()));
-        let mut found = found.await?;
+        let (store, mut found) = look_for(hosts, store).await?;
         for (found, gateway) in found.iter_mut().zip(&hosts.gateways) {
             // Clouds give machines public addresses that only their routers know.
             found.host.extend(ip_v4(gateway));
@@ -137,6 +162,11 @@ impl ExternalCluster {
     /// The addresses of a host that lead to no other one.
     pub(super) fn addresses(&self, host: usize) -> &[Ipv4Addr] {
         &self.found[host].host
+    }
+
+    /// Where other machines reach the port for clients of the member on a host.
+    pub(super) fn direct_address(&self, host: usize) -> SocketAddrV4 {
+        SocketAddrV4::new(self.direct[host], self.store.ports[0])
     }
 
     /// Makes these ports of a host lead to the store there.
@@ -186,7 +216,7 @@ impl ExternalCluster {
 impl Cluster {
     /// Whether the cluster is external, so that its nodes have to survive the run.
     pub(crate) fn is_external(&self) -> bool {
-        self.external().is_some()
+        self.external().is_some() || self.is_at_url()
     }
 
     pub(super) fn external(&self) -> Option<&ExternalCluster> {
@@ -208,6 +238,15 @@ impl Cluster {
         let all: Option<Vec<_>> = introductions.into_iter().collect();
         self.names = NodeNames::new(all.unwrap_or_default()).map_err(ClusterError::NotOneCluster)?;
         Ok(())
+    }
+
+    /// The plan for the requests of an operator, which name an external node as its cluster does.
+    pub(crate) fn plan_for_operators(&self) -> loadgen::target::Plan {
+        let mut plan = self.shared_plan.clone();
+        for (seat, identity) in plan.seats.iter_mut().zip(&self.identities) {
+            seat.name = identity.clone().unwrap_or_else(|| seat.name.clone());
+        }
+        plan
     }
 
     /// Puts the proxies between external nodes, and waits until they respond.

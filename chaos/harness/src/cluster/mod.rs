@@ -9,7 +9,8 @@
 //! fails. If this process is killed, the kernel kills the nodes, even suspended ones.
 //!
 //! The nodes can also run on other hosts, each beside an agent ([`Hosts`]). [`NodeProcess`] is one interface to
-//! both. A cluster there is managed, which this module starts and ends, or `external`, which outlives the run.
+//! both. A cluster there is managed, which this module starts and ends, or `external`, which outlives the run. An external
+//! cluster may also be no more than a `url`.
 
 pub(crate) mod damage;
 mod data_copy;
@@ -33,6 +34,7 @@ mod replacement;
 mod secrets;
 mod shutdown;
 mod starting;
+mod url;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -139,6 +141,8 @@ pub struct Cluster {
     /// The name or id in its cluster of each external node, if it reports one.
     identities: Vec<Option<String>>,
     encryption: Encryption,
+    /// Set if nothing else is known of the cluster.
+    url: Option<crate::scenario::Access>,
     /// Declared after the nodes, so that its alias outlives them.
     folder: PlainFolder,
 }
@@ -185,6 +189,20 @@ impl Cluster {
             }
         };
         let plan = Plan::new(&spec.folder, spec.nodes, &taken);
+        Ok(Cluster {
+            deployment,
+            ..Cluster::new(spec, kind, plan, ports, proxy)?
+        })
+    }
+
+    /// A cluster without nodes and links.
+    fn new(
+        spec: &ClusterConfig,
+        kind: Arc<dyn StoreKind>,
+        plan: Plan,
+        ports: Ports,
+        proxy: FaultProxy,
+    ) -> Result<Cluster, ClusterError> {
         let folder = PlainFolder::create(&spec.folder, kind.startup().map(|startup| startup.file()))?;
         let plan = folder.apply(plan);
         Ok(Cluster {
@@ -207,10 +225,11 @@ impl Cluster {
             link_prefix: spec.link_prefix.clone(),
             freezer: Freezer::default(),
             watch: spec.watch,
-            deployment,
+            deployment: None,
             names: NodeNames::default(),
             identities: Vec::new(),
             encryption: Encryption::default(),
+            url: None,
             folder,
         })
     }
@@ -369,6 +388,11 @@ impl Cluster {
 
     /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`.
     pub(crate) async fn wait_until_settled(&self, limit: Duration) -> bool {
+        if self.is_at_url() {
+            return tokio::time::timeout(limit, self.has_no_rival_leaders())
+                .await
+                .is_ok();
+        }
         let ask = || self.kind.is_settled(&self.shared_plan, self.sample_timeout());
         let settled = async {
             while ask().await.is_none() {
@@ -389,8 +413,8 @@ impl Cluster {
     pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
         /// Nothing is under load yet, and each node is only asked once.
         const LIMIT: Duration = Duration::from_secs(5);
-        for node in &self.plan.seats {
-            let address = node.address();
+        for node in 0..self.plan.seats.len() {
+            let address = self.address_for_clients(node);
             let asked = self.kind.settings_in_force(&address, self.security());
             if let Ok(Some(settings)) = tokio::time::timeout(LIMIT, asked).await {
                 return Some(settings);
@@ -446,6 +470,9 @@ impl Cluster {
 
     /// A node that does not respond to its observer within this time is unreachable. It includes the round trips to other hosts.
     pub(crate) fn sample_timeout(&self) -> Duration {
+        if self.is_at_url() {
+            return url::SAMPLE_TIMEOUT;
+        }
         let hosts = self.hosts().map(Hosts::timings).unwrap_or_default();
         let farthest = hosts.iter().map(|host| host.round_trip).max();
         SAMPLE_TIMEOUT + farthest.unwrap_or_default() * SAMPLE_ROUND_TRIPS_MAX
@@ -454,6 +481,14 @@ impl Cluster {
     /// The client for the load.
     pub fn target(&self) -> Arc<dyn Target> {
         Arc::clone(&self.target)
+    }
+
+    /// The client with these of its settings changed.
+    pub(crate) fn target_with(&self, settings: crate::store::Settings) -> Result<Arc<dyn Target>, String> {
+        match &self.url {
+            Some(access) => access.client(settings),
+            None => self.target.with_settings(&settings),
+        }
     }
 
     /// What clients need for their connections to the nodes.
@@ -473,39 +508,60 @@ impl Cluster {
         }
         let mut ports = self.plan.seats[link.to].ports.iter();
         let number = ports.position(|port| *port == link.port)?;
+        let mut is_refused = false;
         if let Some(external) = self.external() {
-            external
-                .listening(link.to, number)
-                .filter(|_| external.store.takes_probes)?;
+            external.listening(link.to, number)?;
+            if number == 0 && external.store.installation.probes_as_client {
+                return self.kind.protocol(number);
+            }
+            is_refused = !external.store.takes_probes;
         }
         if self.encryption.ports.contains(&link.port) {
             Some(Protocol::TLS)
         } else {
-            self.kind.protocol(number)
+            self.kind.protocol(number).filter(|_| !is_refused)
         }
+    }
+
+    /// Whether the nodes are observed at their ports for clients, because the run has no other, or the usual one is closed.
+    fn is_observed_by_client(&self) -> bool {
+        let lacks_port =
+            |external: &external::ExternalCluster| external.listening(0, self.kind.observed_port()).is_none();
+        self.is_at_url() || self.external().is_some_and(lacks_port)
     }
 
     /// An observer for each node, in the order of the nodes.
     pub(crate) fn observers(&self) -> Vec<Box<dyn Observer>> {
         let nodes: Vec<_> = self.nodes.iter().map(|node| self.observed(node)).collect();
+        if self.is_observed_by_client() {
+            return stores::store::observe_by_client(&self.target, &nodes, self.security());
+        }
         self.kind
-            .observers_with(&self.plan, &self.target, &nodes, self.security())
+            .observers(&self.plan, &self.target, &nodes, self.security())
     }
 
     /// A new observer for a node that has moved.
     pub(crate) fn observer_of(&self, node: usize) -> Option<Box<dyn Observer>> {
-        self.kind.observers(&[self.observed(&self.nodes[node])]).pop()
+        self.observers().into_iter().nth(node)
     }
 
     /// The name of a node, and the direct address at which it is observed.
     fn observed(&self, node: &NodeProcess) -> (String, String) {
+        let number = self.plan.seats.iter().position(|seat| seat.name == node.name());
+        if let Some(number) = number.filter(|_| self.is_observed_by_client()) {
+            return (node.name().to_owned(), self.address_for_clients(number));
+        }
         let port = node.node_spec().ports[self.kind.observed_port()];
         (node.name().to_owned(), format!("127.0.0.1:{port}"))
     }
 
     /// Checks that need more information than the nodes provide, each with the reason.
     pub fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
-        self.kind.unsupported_checks()
+        if self.is_observed_by_client() {
+            url::UNSUPPORTED_BY_CLIENT
+        } else {
+            self.kind.unsupported_checks()
+        }
     }
 
     /// Whether a node that does not exit in time after SIGTERM is killed, as a service manager would do. Only the reference store

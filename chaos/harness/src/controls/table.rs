@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use hosts::yaml::{Problem, Spanned, nearest, parse_yaml, read_yaml, show_problems};
+use hosts::yaml::{
+    Problem, Spanned, Variables, misplaced_variables, nearest, parse_yaml, read_yaml, show_problems,
+};
 use serde::Deserialize;
 
 use super::expectation::KnownBug;
@@ -130,7 +132,17 @@ impl Table {
             return Err(vec![Problem::error(other.location(), message)]);
         }
         let format = format.map_or(1, |format| format.value);
-        let (mut rows, mut problems) = (Vec::new(), Vec::new());
+        let rule = |path: &[&str], _| {
+            if path.contains(&"with") {
+                Variables::Allowed
+            } else {
+                Variables::Refused
+            }
+        };
+        let (mut rows, mut problems) = (
+            Vec::new(),
+            misplaced_variables(text, &rule, "a table takes variables only under `with`"),
+        );
         if stores.is_empty() {
             problems.push(
                 Problem::error(stores.location(), "the table has no store")

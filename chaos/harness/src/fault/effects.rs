@@ -147,8 +147,11 @@ impl Fault {
             && self.delay().is_none_or(|delay| delay > UNBLOCKED_DELAY_MAX)
         {
             effect.blocks_syncs |= self.hits_running_disk();
-            effect.blocks_replication |=
-                effect.blocks_syncs || self.capabilities().contains(&Capability::PeerLinks);
+            effect.blocks_replication |= effect.blocks_syncs
+                || self
+                    .capabilities()
+                    .iter()
+                    .any(|one| matches!(one, Capability::PeerLinks | Capability::Commands));
         }
         let only_delays =
             process == OnProcess::Paused || self.delay().is_some() || self.throughput().is_some();
@@ -156,6 +159,7 @@ impl Fault {
             Some(ToxicKind::LimitData { .. } | ToxicKind::ResetPeer { .. }) => Closes::AnyTime,
             // A removed node exits when it learns of its removal.
             _ if effects.removes_member => Closes::AnyTime,
+            _ if matches!(self, Fault::Command(_)) => Closes::AnyTime,
             _ if only_delays => Closes::Never,
             _ => Closes::AtChanges,
         };

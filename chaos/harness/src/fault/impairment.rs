@@ -75,7 +75,9 @@ pub(crate) fn availability(
                 .unwrap_or_default(),
             joins: injected.joins(),
         });
+        all.extend(injected.silences(samples));
     }
+    all.sort_by_key(|impairment| impairment.begins);
     Availability::new(nodes, &members, tolerance, &all)
 }
 
@@ -106,6 +108,40 @@ impl<'a> InjectedFault<'a> {
         altered.fold(healed, |ends, node| {
             restored(node).unwrap_or(Nanos::MAX).max(ends)
         })
+    }
+
+    /// A command may take a node away for as long as it likes. So a node that has stopped answering while one was in force need not serve
+    /// until it answers again. The cluster has to.
+    fn silences(self, samples: &'a [NodeSample]) -> Vec<Impairment<'a>> {
+        let (from, healed) = (self.window.injecting, self.window.healed.unwrap_or(Nanos::MAX));
+        let targets = self
+            .window
+            .targets
+            .iter()
+            .filter(|_| matches!(self.fault, Fault::Command(_)));
+        let silence = |node: &'a String| {
+            let later = &samples[samples.partition_point(|sample| sample.time < from)..];
+            let own = later.iter().filter(|sample| sample.node == *node);
+            let meanwhile = own
+                .clone()
+                .take_while(|sample| sample.time <= healed.saturating_add(SAMPLE_AGE_MAX));
+            let silent = meanwhile.filter(|sample| !sample.is_answer()).last()?.time;
+            let mut answers = own.filter(|sample| sample.time > silent && sample.is_answer());
+            let ends = answers.next().map_or(Nanos::MAX, |sample| sample.time);
+            Some(Impairment {
+                begins: from,
+                healed: ends,
+                ends,
+                impaired: Some(BTreeSet::new()),
+                disturbed: BTreeSet::from([node.as_str()]),
+                removes: false,
+                is_erratic: false,
+                is_delay: false,
+                harmless_delay: Duration::ZERO,
+                joins: &[],
+            })
+        };
+        targets.filter_map(silence).collect()
     }
 
     /// The nodes that it adds to the cluster.

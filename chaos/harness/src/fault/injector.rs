@@ -532,7 +532,7 @@ impl Injector {
 impl Fault {
     /// Whether the fault has no effect on a node that is not running.
     pub(crate) fn needs_running_node(&self) -> bool {
-        self.on_links().is_none() && !self.node_effects().adds_member
+        self.on_links().is_none() && self.has_target()
     }
 }
 

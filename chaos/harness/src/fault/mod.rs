@@ -45,6 +45,7 @@ use list::faults;
 pub(crate) use obligations::Obligations;
 pub(crate) use pacer::{Pacer, TRAFFIC_PATIENCE};
 
+pub(crate) use command::Words;
 pub use disk::Effect;
 pub(crate) use effects::{Data, Impact, NodeEffects, Process};
 pub use listed::ListedFault;
@@ -82,5 +83,6 @@ faults! {
     }
     listed only: {
         RollingRestart in rolling_restart,
+        Command in command,
     }
 }

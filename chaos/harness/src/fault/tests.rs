@@ -19,7 +19,8 @@ pub(crate) fn samples() -> Vec<ListedFault> {
                 .faults(Duration::from_secs(120), usize::MAX)
         })
     });
-    let others = "[rolling-restart: { at: 1s, for: 1s, between: 1s }, remove: { target: n1, via: n2, at: 1s, for: 1s }]";
+    let others = "[rolling-restart: { at: 1s, for: 1s, between: 1s }, remove: { target: n1, via: n2, at: 1s, for: 1s }, \
+                  command: { run: [stop], heal: [start], at: 1s, for: 1s }]";
     let others: Vec<ListedFault> = serde_saphyr::from_str(others).expect("these are faults");
     drawn.map(|fault| fault.value).chain(others).collect()
 }

@@ -4,6 +4,8 @@
 //! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
 //! index, so that states can be compared while they change.
 
+mod signs;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -21,6 +23,7 @@ use crate::syntax::{Condition, Occurrence, Quantity, to_nanos};
 
 pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
+pub(crate) use signs::{Disturbance, Signs};
 
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,6 +43,7 @@ type Observers = Vec<Option<Box<dyn Observer>>>;
 pub struct Monitor {
     log: SampleLog,
     events: ClusterEvents,
+    signs: Signs,
     load_shape: ShapeControl,
     /// The clock that timestamps the samples; `None` where time is virtual.
     clock: Option<RunClock>,
@@ -99,14 +103,17 @@ impl Monitor {
     }
 
     fn with_events(nodes: usize, events: ClusterEvents, mut on_sample: OnSample) -> Monitor {
-        let follower = events.clone();
+        let signs = Signs::new((0..nodes).map(loadgen::target::node_name).collect());
+        let followers = (events.clone(), signs.clone());
         let on_sample = move |sample: &NodeSample| {
             on_sample(sample);
-            follower.sampled(sample);
+            followers.0.sampled(sample);
+            followers.1.sampled(sample);
         };
         Monitor {
             log: SampleLog::new(nodes, Box::new(on_sample)),
             events,
+            signs,
             load_shape: ShapeControl::default(),
             clock: None,
             skipped_polls: Arc::default(),
@@ -150,6 +157,11 @@ impl Monitor {
     /// The cluster's events, derived from the samples or reported directly.
     pub(crate) fn events(&self) -> &ClusterEvents {
         &self.events
+    }
+
+    /// What shows a fault that the suite has not made itself.
+    pub(crate) fn signs(&self) -> &Signs {
+        &self.signs
     }
 
     /// Records an event of this moment in a cluster of real nodes.

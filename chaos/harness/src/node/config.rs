@@ -43,7 +43,7 @@ pub(crate) struct ExternalStore {
     /// The member's ports, in the same order as a managed node's ports.
     pub(crate) ports: Vec<u16>,
     pub(crate) installation: Installation,
-    /// Whether the member responds to probes, which have no login.
+    /// Whether the member responds to probes, without the login and the TLS of its clients.
     pub(crate) takes_probes: bool,
     /// The shell command that restarts the member.
     pub(crate) restart: Option<String>,

@@ -13,6 +13,7 @@
 //! To add an operation, declare it in `operations.rs`, and implement it for the nodes that support it. Its request, its response, and
 //! both ends of the agent's connection follow from the declaration. The other nodes return [`NodeError::Unsupported`].
 
+mod address;
 mod child;
 mod cleanup_guard;
 mod config;
@@ -28,6 +29,7 @@ mod operations;
 mod shared;
 pub(crate) mod tracer;
 
+pub(crate) use address::AddressNode;
 pub(crate) use child::ChildNode;
 pub(crate) use cleanup_guard::CleanupGuard;
 pub(crate) use config::{ExternalStore, NodeAddresses, NodeConfig};

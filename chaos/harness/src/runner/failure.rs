@@ -38,10 +38,11 @@ pub(crate) enum Failure {
     #[error("the cluster accepted no write within {0:?} of its start\n{1}\nthe whole logs are in nodes/")]
     NoFirstWrite(Duration, String),
     #[error(
-        "the cluster accepted no write within {0:?} after its connections had been led through proxies\n{1}\ncheck that it \
-         accepts some without a run, name a login with `token_file` if it needs one, and see the logs on its hosts"
+        "the cluster accepted a write before the run, but none within {0:?} before the load\n{1}\nsee the logs of its nodes"
     )]
-    NotServing(Duration, String),
+    Unresponsive(Duration, String),
+    #[error("the cluster accepts no write, so nothing was done to it: {0}\n{1}")]
+    NotServing(String, &'static str),
     #[error(
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
     )]

@@ -72,7 +72,8 @@ fn external_store(run: &Run<'_>, place: &Inventory) -> Option<ExternalStore> {
     Some(ExternalStore {
         ports: external.ports(&info.usual_ports()),
         installation: info.installation(),
-        takes_probes: place.login().is_none() || !info.installation().probes_need_login,
+        takes_probes: (place.login().is_none() || !info.installation().probes_need_login)
+            && (place.tls().is_none() || info.installation().survives_handshakes),
         restart: external.restart.command().map(str::to_owned),
         is_out_of_reach: external.restart == Restart::OutOfReach,
     })

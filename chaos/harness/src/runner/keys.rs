@@ -8,12 +8,15 @@ use std::time::Duration;
 
 use engine::KeyNames;
 use loadgen::{Answer, Client, WorkloadConfig};
+use stores::target::TransactionOptions;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Run;
 use crate::clients::session_key;
 use crate::monitor::SAMPLE_INTERVAL;
+use crate::testbed::Service;
+use crate::workloads::KeyRegistry;
 
 /// Key of the first and the last write, which are not part of the history.
 const PROBE_KEY: &str = "whitewater-probe";
@@ -25,6 +28,9 @@ const KEYS_PER_SECOND: u64 = 100;
 const DELETE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Keys that are deleted concurrently.
 const DELETES_CONCURRENT_MAX: usize = 16;
+/// Lists that one statement deletes, and its timeout.
+const LISTS_PER_DELETE: usize = 500;
+const LISTS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct Keys {
@@ -40,6 +46,7 @@ pub(super) struct Keys {
     shard_probes: Vec<String>,
     /// The prefix of all keys of the run, in an external cluster.
     own_prefix: Option<String>,
+    of_workloads: KeyRegistry,
 }
 
 impl Keys {
@@ -77,6 +84,7 @@ impl Keys {
             sessions,
             size: None,
             shard_probes: Vec::new(),
+            of_workloads: KeyRegistry::new(own_prefix.clone()),
             probe: match &own_prefix {
                 Some(prefix) => format!("{prefix}probe"),
                 None => PROBE_KEY.to_owned(),
@@ -116,6 +124,11 @@ impl Keys {
         crate::probes::probe_key(self.own_prefix())
     }
 
+    /// The names of the keys of transactions and locks.
+    pub(super) fn of_workloads(&self) -> &KeyRegistry {
+        &self.of_workloads
+    }
+
     pub(super) fn shard_probes(&self) -> &[String] {
         &self.shard_probes
     }
@@ -128,13 +141,14 @@ impl Keys {
     }
 
     /// Deletes the keys from an external cluster. Returns a note if some may be left.
-    pub(super) async fn delete(&self, client: &Client) -> Option<String> {
+    pub(super) async fn delete(&self, client: &Client, service: &Service) -> Option<String> {
         let prefix = self.own_prefix()?;
         if !client.target().supports(record::Operation::Delete) {
             return Some(format!(
                 "the client cannot delete keys; delete those that begin with `{prefix}`"
             ));
         }
+        let lists = self.of_workloads.used();
         let names = KeyNames::new(prefix, self.size, 0);
         let load = (0..self.count()).map(|number| names.name(number).to_string());
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
@@ -142,13 +156,14 @@ impl Keys {
             .chain(sessions)
             .chain([self.probe.clone(), self.of_services()])
             .chain(self.shard_probes.clone())
+            .chain(lists.iter().cloned())
             .collect();
         let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);
         let deadline = Instant::now() + limit;
         let mut is_repeated = false;
         while Instant::now() < deadline {
             // A write without a response may take effect after the first round.
-            if were_gone(client, &keys, deadline, is_repeated).await {
+            if delete_lists(service, &lists).await && were_gone(client, &keys, deadline, is_repeated).await {
                 return None;
             }
             is_repeated = true;
@@ -158,6 +173,32 @@ impl Keys {
             "not all keys of this run could be deleted within {limit:?}; delete those that begin with `{prefix}`"
         ))
     }
+}
+
+/// Deletes the lists of transactions at any node that takes writes, if the store keeps them apart. Returns whether none is left.
+async fn delete_lists(service: &Service, keys: &[String]) -> bool {
+    let options = TransactionOptions {
+        timeout: DELETE_TIMEOUT,
+        security: service.client_security(),
+    };
+    'nodes: for node in &service.nodes {
+        let Some(mut client) = service.target.transactions(&node.endpoint, &options) else {
+            return true;
+        };
+        for keys in keys.chunks(LISTS_PER_DELETE) {
+            let Some(deletion) = client.delete_lists(keys) else {
+                return true;
+            };
+            if !timeout(LISTS_TIMEOUT, deletion)
+                .await
+                .is_ok_and(|deleted| deleted.is_ok())
+            {
+                continue 'nodes;
+            }
+        }
+        return true;
+    }
+    false
 }
 
 /// Deletes keys. Returns whether none of them was there. The client of a store file never says so: in a repeated round, it is enough if

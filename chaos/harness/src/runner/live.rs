@@ -9,14 +9,14 @@ use tokio::net::TcpListener;
 
 use super::abort;
 use super::cleanup::clean_up;
-use super::drive::{check_measurable, connect, drive};
+use super::drive::{check_measurable, connect, drive, try_one_write};
 use super::failure::Failure;
 use super::footprint::WriteVolume;
 use super::keys::Keys;
 use super::leftovers::Leftovers;
 use super::quota::QuotaGuard;
 use super::{NODES, Run, RunEvent, adapter, hosts, log_times, store_record};
-use crate::cluster::{Cluster, ClusterConfig, Hosts};
+use crate::cluster::{Cluster, ClusterConfig, ClusterError, Hosts};
 use crate::doctor::PortWatch;
 use crate::node::LogWatch;
 use crate::panics::catch_async;
@@ -32,15 +32,14 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
         Some(place) => {
             let hosts = hosts::open(run, place).await?;
             manifest.machine.hosts = hosts::record(place, &hosts);
-            if run.is_external() {
-                manifest.set_external();
-            }
             Some(hosts)
         }
         None => None,
     };
-    let logs = hosts
-        .is_none()
+    if run.is_external() {
+        manifest.set_external();
+    }
+    let logs = (hosts.is_none() && !run.is_external())
         .then(|| {
             LogWatch::start(
                 &run.folder.file(NODES),
@@ -118,10 +117,7 @@ async fn start_and_drive(
     Leftovers::write(run.folder, options.toxiproxy.as_ref(), &spec)?;
     let began = Instant::now();
     let ports = PortWatch::default();
-    let watch_ports = |cluster: &Cluster| ports.follow(&spec, cluster);
-    let started = Processes::start(&spec, proxy, &mut run.interrupt.clone(), &watch_ports).await;
-    let started = started.map_err(|error| adapter::explain(run, error.into(), &ports))?;
-    let mut testbed = started.ok_or(Failure::Interrupted)?;
+    let mut testbed = open_testbed(run, &spec, proxy, &ports, manifest).await?;
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);
@@ -148,7 +144,12 @@ async fn start_and_drive(
             testbed.errors().repairs.extend(alarm);
             (result, left)
         }
-        Err(failure) => (Err(failure), None),
+        // A cluster that takes no write takes no deletion either.
+        Err(failure @ Failure::NotServing(..)) => (Err(failure), None),
+        Err(failure) => {
+            testbed.release_nodes().await;
+            (Err(failure), delete_keys(run, &keys, &service).await)
+        }
     };
     // A tracer that has failed has taken its node along, which is reported.
     let file_operations = testbed.take_file_operations().await.unwrap_or_default();
@@ -174,8 +175,39 @@ async fn start_and_drive(
     }
 }
 
-/// If the cluster is external: says what the run will write, checks that there is room for it, and only then puts the proxies between
-/// its nodes.
+/// Starts the nodes, or finds them.
+async fn open_testbed(
+    run: &Run<'_>,
+    spec: &ClusterConfig,
+    proxy: FaultProxy,
+    ports: &PortWatch,
+    manifest: &mut Manifest,
+) -> Result<Processes, Failure> {
+    let Some(access) = run.scenario.cluster.access() else {
+        let watch_ports = |cluster: &Cluster| ports.follow(spec, cluster);
+        let started = Processes::start(spec, proxy, &mut run.interrupt.clone(), &watch_ports).await;
+        return started
+            .map_err(|error| adapter::explain(run, error.into(), ports))?
+            .ok_or(Failure::Interrupted);
+    };
+    let access = access.map_err(ClusterError::Url)?;
+    for what in access.url.warnings(&access.security) {
+        (run.on_event)(RunEvent::Host {
+            what: format!("warning: {what}"),
+        });
+    }
+    let testbed = Processes::at_url(spec, access, run.interrupt.clone())?;
+    let client = testbed.cluster().target();
+    client
+        .start_client(run.scenario.workload.timeout.0)
+        .await
+        .map_err(Failure::ClientProgram)?;
+    store_record::add_software(&testbed.cluster().survey().await?, manifest);
+    Ok(testbed)
+}
+
+/// If the cluster is external: says what the run will write, checks that there is room for it and that a write succeeds, and only then
+/// puts the proxies between its nodes.
 async fn take_over(
     run: &Run<'_>,
     testbed: &mut Processes,
@@ -192,7 +224,10 @@ async fn take_over(
     tell(format!(
         "writing {volume}, only to keys that begin with `{prefix}`, which are deleted at the end"
     ));
-    testbed.intercept_links().await?;
+    try_one_write(run, &testbed.service(), keys).await?;
+    if !run.scenario.is_drill() {
+        testbed.intercept_links().await?;
+    }
     Ok(quota)
 }
 
@@ -201,7 +236,7 @@ async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service) -> Option<St
     keys.own_prefix()?;
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
-    keys.delete(&client).await
+    keys.delete(&client, service).await
 }
 
 /// Serves the HTTP API of embedded proxies, if an address is given. Returns the actual address.

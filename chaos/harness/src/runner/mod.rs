@@ -149,7 +149,7 @@ pub(crate) fn is_external(place: Option<&Inventory>) -> bool {
 
 impl Run<'_> {
     fn is_external(&self) -> bool {
-        is_external(self.place)
+        is_external(self.place) || self.scenario.is_drill()
     }
 
     /// Whether other clusters may have slowed this one down. A simulated one has a time of its own.
@@ -224,6 +224,7 @@ fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions)
     let refusals = admit_options(&given, place, options.engine).into_iter();
     refusals
         .chain(admit_here(scenario, place, options.engine, options.executable()))
+        .chain((scenario.is_drill() && !scenario.has_consent).then_some(Refusal::NoConsent))
         .next()
 }
 
@@ -332,13 +333,9 @@ fn begin_record(
     let folder = RunFolder::create(&options.folder)?;
     let mut manifest = manifest::begin(scenario, options, &folder);
     scenario.demands.record(&mut manifest);
-    store_record::begin(scenario, is_external(place), &mut manifest);
-    store_record::add_settings(
-        scenario,
-        &options.node_arguments,
-        is_external(place),
-        &mut manifest,
-    );
+    let is_external = is_external(place) || scenario.is_drill();
+    store_record::begin(scenario, is_external, &mut manifest);
+    store_record::add_settings(scenario, &options.node_arguments, is_external, &mut manifest);
     folder.write_manifest(&manifest)?;
     store_scenario(&folder, scenario, options)?;
     if let Some(place) = place {

@@ -49,6 +49,11 @@ pub(crate) fn hazards(
                 .into_iter()
                 .flat_map(hazards_of_file),
         )
+        .chain(
+            scenario
+                .commands()
+                .map(|words| format!("run the command `{words}`")),
+        )
         .chain(settings)
         .chain(arguments)
         .chain(server)

@@ -70,7 +70,7 @@ pub(super) async fn install(
     let (store, settings) = (cluster.target.value.clone(), cluster.settings());
     let is_of_user = store.user_file().is_some();
     // A built-in file asks the program in the search path, which need not be the one that an external cluster runs.
-    if store.file().is_none() || (run.is_external() && !is_of_user) {
+    if store.file().is_none() || (run.is_external() && !is_of_user) || run.scenario.is_drill() {
         return Ok(());
     }
     let versions = async {
@@ -97,6 +97,18 @@ pub(super) async fn install(
         (run.on_event)(RunEvent::Host { what });
     }
     Ok(())
+}
+
+/// Records the versions in what the nodes of a running cluster call their software, such as `etcd 3.5.16`.
+pub(super) fn add_software(software: &[String], manifest: &mut Manifest) {
+    let versions = Vec::from_iter(
+        software
+            .iter()
+            .filter_map(|name| stores::declared::version_number(name)),
+    );
+    if !versions.is_empty() {
+        manifest.configuration["cluster"]["store"]["version"] = json!(versions.join(" and "));
+    }
 }
 
 /// The files that a run used without keeping a copy, and that have since changed or disappeared.

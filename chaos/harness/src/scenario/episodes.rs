@@ -7,7 +7,7 @@ use engine::groups::Shape;
 use super::{Scenario, Spanned};
 use crate::analysis::timeline::Tolerance;
 use crate::fault::episode::{EpisodePlan, Load, Step};
-use crate::fault::{Deadline, NodeEffects, Obligations};
+use crate::fault::{Deadline, NodeEffects, Obligations, Words};
 use crate::store::{Assumption, Store};
 use crate::syntax::Time;
 
@@ -84,9 +84,8 @@ impl Scenario {
         let deadline = recovers.max(converges).unwrap_or_else(|| self.usual_deadline());
         // Not all nodes of a store with a fixed number of replicas hold data.
         let has_replicas = self.guarantees(&self.given_settings(&[])).replicas.is_some();
-        let compares_indexes = converges.is_some()
-            && self.cluster.target.assumes(Assumption::ComparableIndexes)
-            && !has_replicas;
+        let compares_indexes =
+            converges.is_some() && self.assumes(Assumption::ComparableIndexes) && !has_replicas;
         let waits = recovers.is_some() || !self.episodes.is_empty();
         waits.then(|| Obligations::new(deadline, self.tolerance(), compares_indexes))
     }
@@ -100,6 +99,11 @@ impl Scenario {
     pub(crate) fn steps(&self) -> impl Iterator<Item = &Spanned<Step>> {
         let in_episodes = self.episodes.iter().flat_map(|episode| &episode.steps);
         self.background.iter().chain(in_episodes)
+    }
+
+    /// The commands that faults run and heal with.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &Words> {
+        self.faults.iter().flat_map(|fault| fault.kind.commands())
     }
 
     /// The shapes that episodes give the load.

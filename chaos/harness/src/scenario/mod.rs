@@ -79,6 +79,7 @@ mod plan;
 mod random;
 mod scale;
 mod services;
+mod url;
 mod workloads;
 
 pub use crate::fault::*;
@@ -101,6 +102,7 @@ pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workl
 pub(crate) use parse::{NamedChecks, Overrides};
 pub(crate) use scale::Scale;
 pub(crate) use services::{AtEachNode, Services};
+pub(crate) use url::{Access, masked_url, names_nodes};
 
 /// File in a run folder: the scenario with all defaults and random choices written out.
 pub(crate) const SCENARIO_FILE: &str = "scenario.yaml";

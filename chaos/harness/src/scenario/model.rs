@@ -5,6 +5,8 @@ use std::fmt;
 use std::time::Duration;
 
 use engine::auxiliary::{self, AuxiliaryConfig};
+use hosts::security::client::SecurityFiles;
+use hosts::variables;
 use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -61,6 +63,9 @@ pub struct Scenario {
     /// How much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
     pub(crate) memory_allowance: super::MemoryAllowance,
+    /// Whether the user allows faults in a cluster that `url` names, and the commands of a recorded run. No file can say so.
+    #[serde(skip)]
+    pub(crate) has_consent: bool,
 }
 
 /// The cluster to start.
@@ -75,6 +80,12 @@ pub struct Cluster {
     /// and `etcd` are written without their dashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub with: BTreeMap<String, Spanned<Setting>>,
+    /// A running cluster instead of a new one, by a URL such as `rediss://:{env.PASSWORD}@cache:6379`. It decides `nodes` and `target`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) url: Option<Spanned<String>>,
+    /// The certificates and the login for `url` that the command line names.
+    #[serde(skip)]
+    pub(crate) url_files: SecurityFiles,
 }
 
 /// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are strings.
@@ -252,7 +263,7 @@ impl Scenario {
                 reads,
             })
         };
-        let mut guarantees = of(self.cluster.nodes.value);
+        let mut guarantees = of(self.members());
         let transactions = self.workload.transactions.as_ref();
         // Transactions at one node are isolated as if it were alone.
         if transactions.is_some_and(|all| matches!(all.at.value, At::Node(_))) {
@@ -392,22 +403,27 @@ impl Default for Cluster {
             nodes: 3.into(),
             target: Store::Raft.into(),
             with: BTreeMap::new(),
+            url: None,
+            url_files: SecurityFiles::default(),
         }
     }
 }
 
 impl Cluster {
-    /// The settings of the store as texts.
+    /// The settings of the store as texts, with their variables replaced.
     pub fn settings(&self) -> BTreeMap<String, String> {
         let settings = self.with.iter();
         settings
-            .map(|(name, value)| (name.clone(), value.value.to_string()))
+            .map(|(name, value)| (name.clone(), variables::fill(&value.value.to_string())))
             .collect()
     }
 
     /// The settings for outputs and records: without passwords and tokens.
     pub(crate) fn shown_settings(&self) -> BTreeMap<String, String> {
-        edges::secrets::mask_settings(self.settings())
+        let shown = edges::secrets::mask_settings(self.settings()).into_iter();
+        shown
+            .map(|(name, value)| (name, edges::secrets::mask_known(&value)))
+            .collect()
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use hosts::yaml::{parse_yaml, read_yaml};
+use hosts::yaml::{Variables, misplaced_variables, parse_yaml, read_yaml};
 use reports::record::{RecordError, RunFolder};
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
@@ -23,6 +23,8 @@ use super::{
 pub(crate) struct Overrides<'a> {
     /// Replaces the scenario's store.
     pub(crate) store: Option<&'a Store>,
+    /// Replaces the scenario's cluster with a running one.
+    pub(crate) url: Option<&'a str>,
     /// Settings by name, which take precedence over the scenario's own.
     pub(crate) settings: &'a [(String, String)],
     pub(crate) scale: Scale,
@@ -77,10 +79,18 @@ impl Scenario {
     ) -> Result<Scenario, ScenarioError> {
         let invalid = |problems| wrong(path, text, problems);
         let mut scenario = Scenario::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
+        let misplaced = misplaced_variables(text, &|path, _| variables_in(path, overrides), VARIABLES_ADVICE);
+        if !misplaced.is_empty() {
+            return Err(invalid(misplaced));
+        }
         let cluster = &mut scenario.cluster;
         if let Some(store) = overrides.store {
-            cluster.target = store.clone().into();
+            (cluster.target, cluster.url) = (store.clone().into(), None);
         }
+        if let Some(url) = overrides.url {
+            cluster.url = Some(url.to_owned().into());
+        }
+        cluster.follow_url().map_err(|problem| invalid(vec![problem]))?;
         cluster.target.value = resolved_store(&cluster.target, path, text)?;
         for (name, value) in overrides.settings {
             cluster
@@ -88,11 +98,16 @@ impl Scenario {
                 .insert(name.clone(), Setting::written(value.clone()).into());
         }
         // A size that was written for this very store is not replaced, but checked.
-        if overrides.store.is_some() || cluster.nodes.location().is_none() {
+        if cluster.url.is_none() && (overrides.store.is_some() || cluster.nodes.location().is_none()) {
             cluster.nodes.value = cluster.target.nearest_size(cluster.nodes.value);
         }
         let written = scenario;
         let mut scenario = overrides.scale.applied_to(&written);
+        if scenario.is_drill() && scenario.cluster.nodes != written.cluster.nodes {
+            return Err(invalid(vec![
+                Problem::error(None, "the URL decides the number of nodes").note("leave --nodes out"),
+            ]));
+        }
         let mut problems = lint::problems(&scenario);
         if problems.iter().any(|problem| problem.severity == Severity::Error) {
             overrides.scale.blame(&written, &mut problems);
@@ -167,14 +182,21 @@ impl Scenario {
             .collect()
     }
 
-    /// The scenario for a record: without the passwords and tokens among its settings.
+    /// The scenario for a record: without the passwords and tokens in its settings and its URL. Variables stay as they are.
     pub(crate) fn without_secrets(&self) -> Scenario {
         let mut scenario = self.clone();
         let shown = self.cluster.shown_settings().into_values();
         for (setting, text) in scenario.cluster.with.values_mut().zip(shown) {
-            if text != setting.value.to_string() {
+            let written = setting.value.to_string();
+            let is_variable = hosts::template::whole(&written)
+                .and_then(hosts::variables::named_by)
+                .is_some();
+            if text != hosts::variables::fill(&written) && !is_variable {
                 setting.value = Setting::Text(text);
             }
+        }
+        if let Some(url) = &mut scenario.cluster.url {
+            url.value = super::masked_url(url);
         }
         scenario
     }
@@ -202,6 +224,22 @@ impl Scenario {
             checks.shift_remove(check.as_str());
         }
         serde_yaml::to_string(&document).expect("writing to memory cannot fail")
+    }
+}
+
+const VARIABLES_ADVICE: &str =
+    "write the value here; `url`, settings and the words of a `command` take variables";
+
+/// What the field with these keys does with `{env.NAME}`.
+fn variables_in(path: &[&str], overrides: Overrides<'_>) -> Variables {
+    match path {
+        ["cluster", "with", name] if overrides.settings.iter().any(|(given, _)| given == name) => {
+            Variables::Allowed
+        }
+        ["cluster", "with", _] | [.., "command", "run" | "heal"] => Variables::Required,
+        // The URL is checked once it is known to be used.
+        ["about"] | ["cluster", "url"] => Variables::Allowed,
+        _ => Variables::Refused,
     }
 }
 

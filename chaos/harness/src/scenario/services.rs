@@ -86,7 +86,7 @@ impl Scenario {
             .into_iter()
             .filter(has)
         {
-            match self.obstacle_to(service, Site::of(place), guarantees, at_each_node) {
+            match self.obstacle_to(service, self.site(place), guarantees, at_each_node) {
                 Some(why) => plan.left_out.push((service, why)),
                 None => plan.services.push(service),
             }

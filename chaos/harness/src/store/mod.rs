@@ -105,6 +105,7 @@ impl Store {
             | Capability::ClientLinks
             | Capability::PeerLinks
             | Capability::Clocks
+            | Capability::Commands
             | Capability::Settings => true,
             _ if needs_data(capability) => match (self.file(), self.own_command()) {
                 (Some(file), _) => file.uses(|name| name == "data"),

@@ -65,8 +65,8 @@ impl Store {
                 ));
             }
             return Err(format!(
-                "`chaos` starts the nodes itself, and takes no address: write `{scheme}`. For a cluster that is already running, add \
-                 `--on FILE`; see chaos/docs/external-clusters.md"
+                "this command starts the nodes itself, and takes no address: write `{scheme}`. A running cluster is tested by `chaos drill` \
+                 and `chaos run`; see chaos/docs/drills.md"
             ));
         }
         let file = format!("{word}.yaml");

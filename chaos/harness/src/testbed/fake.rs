@@ -155,6 +155,14 @@ impl Testbed for Fake {
         stop(): Stop,
     }
 
+    async fn run_command(&mut self, _: super::CommandCall<'_>, _: Duration, _: &mut Injection<'_>) -> Result {
+        self.attempt("run_command", &[Capability::Commands])
+    }
+
+    async fn undo_command(&mut self, _: super::CommandCall<'_>, _: &mut Injection<'_>) -> Result {
+        self.attempt("undo_command", &[Capability::Commands])
+    }
+
     async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
         self.attempt("kill", &[Capability::Kill])?;
         self.switch(false, injection)

@@ -4,6 +4,7 @@
 //! other hosts, and the simulator is the other. Operations return evidence of what was observed, not of what was requested: this is what
 //! proves a fault.
 
+mod command;
 mod disk;
 mod engine;
 mod errors;
@@ -35,6 +36,7 @@ use crate::syntax::{Drift, FileEvent, Jump};
 pub(crate) use crate::monitor::{Awaited, ClusterEvent};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use crate::syntax::Occurrence;
+pub(crate) use command::{CommandCall, NodePlaceholder};
 pub(crate) use disk::{DiskTrouble, Reached};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
@@ -277,6 +279,21 @@ pub(crate) trait Testbed {
 
     /// Removes a fault from the links.
     async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result;
+
+    /// Runs a command of the user, and waits up to `within` until the cluster shows an effect.
+    async fn run_command(
+        &mut self,
+        _call: CommandCall<'_>,
+        _within: Duration,
+        _injection: &mut Injection<'_>,
+    ) -> Result {
+        Err(ClusterError::Unsupported("run commands".to_owned()))
+    }
+
+    /// Runs the command that heals, for the same nodes, unless the first one was never started.
+    async fn undo_command(&mut self, _call: CommandCall<'_>, _injection: &mut Injection<'_>) -> Result {
+        Ok(())
+    }
 
     /// Asks the leader to transfer leadership to the target.
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result;

@@ -11,7 +11,7 @@ use super::{Judgement, Run, RunRecord, partitions, periods};
 use crate::analysis::cost::{Loss, Observed};
 use crate::analysis::history::CheckContext;
 use crate::analysis::recovery::{self, Leaders};
-use crate::analysis::timeline::{Availability, Events, Skew, Span, Timeline};
+use crate::analysis::timeline::{Availability, Events, Layout, Skew, Span, Timeline};
 use crate::analysis::writes::{AckedWrite, Writes};
 use crate::fault::{self, InjectedFault, PlannedFault, Process};
 use crate::scenario::{Scenario, Target};
@@ -40,7 +40,12 @@ pub(super) fn with_timeline<T>(
         samples,
         replicas,
     };
-    let mut timeline = Timeline::new(events, guarantees, demands, scenario.cluster.target.has_shards());
+    let layout = match scenario.cluster.target.has_shards() {
+        true => Layout::Shards,
+        false if scenario.is_drill() => Layout::Addresses,
+        false => Layout::Replicas,
+    };
+    let mut timeline = Timeline::new(events, guarantees, demands, layout);
     (timeline.availability, timeline.damage) = (availability, record.errors.damage.clone());
     timeline
         .skews
@@ -229,9 +234,7 @@ fn measure(scenario: &Scenario, record: &mut RunRecord, availability: &Availabil
     );
     // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
     let has_terms = |(check, _): &(String, String)| *check != CheckName::OneLeaderPerTerm;
-    if scenario.cluster.target.assumes(Assumption::TermPerLeader)
-        && record.unsupported_checks.iter().all(has_terms)
-    {
+    if scenario.assumes(Assumption::TermPerLeader) && record.unsupported_checks.iter().all(has_terms) {
         // The probes change leaders too.
         let probed = record.probes.last_round_from.unwrap_or(Nanos::MAX);
         let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < probed)];

@@ -223,7 +223,11 @@ fn circumstances(scenario: &Scenario, record: &RunRecord, outcome: Outcome) -> i
         "other clusters ran on this machine too, and may have slowed this one down; `chaos replay` repeats the run alone".to_owned()
     });
     let overdue = record.overdue_nodes.iter().map(|node| {
-        let what = if record.exited_nodes.contains(node) { "exited" } else { "missed its deadline" };
+        let what = match record.exited_nodes.contains(node) {
+            _ if scenario.is_drill() => "stopped answering",
+            true => "exited",
+            false => "missed its deadline",
+        };
         format!("{node} had {what} during the load, so it was neither awaited again nor compared with the other nodes")
     });
     fast_clock.into_iter().chain(company).chain(overdue)

@@ -71,7 +71,7 @@ pub(super) fn node_checks(run: Run<'_>) -> Vec<Check> {
     let settled = record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.comparison.is_none())
-        .filter(|_| scenario.cluster.target.assumes(Assumption::ExactSamples));
+        .filter(|_| scenario.assumes(Assumption::ExactSamples));
     let replicas = record.awaited(timeline.damage.sound(timeline.replicas));
     if settled.is_some() && replicas.len() < timeline.replicas.len().min(2) {
         let why = "fewer than two nodes serve data that was not damaged";

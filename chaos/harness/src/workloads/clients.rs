@@ -21,6 +21,7 @@ pub(crate) struct Start<'a> {
     pub(crate) guarantees: &'a Guarantees,
     pub(crate) clock: RunClock,
     pub(crate) seed: u64,
+    pub(crate) keys: &'a super::KeyRegistry,
 }
 
 /// Reads the final state of a workload. It gives up after this time without an answer.

@@ -8,6 +8,7 @@
 
 mod checks;
 mod clients;
+mod keys;
 mod kind;
 mod plan;
 mod roaming;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Deserializer};
 
 pub(crate) use self::checks::Rules;
 pub(crate) use self::clients::{Clients, Start};
+pub(crate) use self::keys::KeyRegistry;
 use self::kind::Entry;
 pub(crate) use self::kind::Kind;
 pub(crate) use self::plan::{Plan, Switch};

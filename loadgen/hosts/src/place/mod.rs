@@ -47,7 +47,7 @@ use std::path::Path;
 use tokio::process::Command;
 
 use crate::security::client::Security;
-use crate::yaml::{Problem, Spanned, parse_yaml, read_yaml, show_problems};
+use crate::yaml::{Problem, Spanned, Variables, misplaced_variables, parse_yaml, read_yaml, show_problems};
 
 pub use agent_error::AgentError;
 
@@ -257,6 +257,8 @@ impl Inventory {
         let problems = match parse_yaml::<InventoryFile>(&text) {
             Ok(parsed) => {
                 let mut problems = parsed.problems();
+                let advice = "this file takes no variables: write the value, and keep a password in the file that `token_file` names";
+                problems.extend(misplaced_variables(&text, &|_, _| Variables::Refused, advice));
                 problems.extend(parsed.port().filter(|port| port.value == 0).map(|port| {
                     Problem::error(port.location(), "0 is not a port")
                         .note("leave `port` out to let the system choose")

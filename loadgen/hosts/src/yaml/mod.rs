@@ -8,6 +8,7 @@ mod problem;
 mod schema;
 mod shape;
 mod unknown_word;
+mod variables;
 
 pub use extensions::PREFIX as EXTENSION_PREFIX;
 pub use location::{Location, Spanned};
@@ -15,3 +16,4 @@ pub use nearest::nearest;
 pub use parse::{parse_yaml, read_yaml};
 pub use problem::{PROBLEMS_SHOWN_MAX, Problem, Severity, show_problems};
 pub use schema::allow_extensions;
+pub use variables::{Variables, misplaced_variables};

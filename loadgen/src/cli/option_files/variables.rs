@@ -5,13 +5,12 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use edges::secrets::{replaced, secrets_of_setting};
-use storefile::{encoding, template};
+use hosts::{encoding, template, variables};
 
 /// The values of an option with their variables filled in. Returns an error message if the command line would then show a secret.
 pub(super) fn fill(option: &str, texts: &[String], file: &str) -> Result<Vec<String>, String> {
     let filled = fill_masking(texts, None);
-    let placeholders = texts.iter().flat_map(|text| template::names(text));
-    for variable in placeholders.filter_map(|name| encoding::split(name).0.strip_prefix("env.")) {
+    for variable in texts.iter().flat_map(|text| variables::names(text)) {
         if env::var(variable).is_err() {
             edges::say!(
                 "warning: the variable {variable} is not set, so it is empty in `{option}` of {file}"
@@ -35,15 +34,15 @@ pub(super) fn shown(option: &str, values: &[String]) -> Vec<OsString> {
 /// Fills in all variables, and the one that is `masked` without its secrets.
 fn fill_masking(texts: &[String], masked: Option<&str>) -> Vec<String> {
     let value_of = |placeholder: &str| {
-        let (name, encodings) = encoding::split(placeholder);
-        let variable = name.strip_prefix("env.")?;
-        let mut value = env::var(variable).unwrap_or_default();
+        let variable = variables::named_by(placeholder)?;
+        let value = env::var(variable).unwrap_or_default();
         // `PWD` and `TLS_PRIVATE_KEY` have the names of secrets, and hold paths.
         let is_path = value.contains('/') && Path::new(&value).exists();
-        if masked == Some(variable) && !is_path {
-            value = replaced(&value, secrets_of_setting(variable, &value));
+        if masked != Some(variable) || is_path {
+            return variables::value(placeholder);
         }
-        Some(encoding::encode(value, &encodings))
+        let value = replaced(&value, secrets_of_setting(variable, &value));
+        Some(encoding::encode(value, &encoding::split(placeholder).1))
     };
     texts.iter().map(|text| template::fill(text, &value_of)).collect()
 }

@@ -24,7 +24,7 @@ use placeholders::Scope;
 pub(crate) use plausibility::implausibilities;
 use source::Source;
 pub(crate) use source::with_advice_on_quotes;
-pub(crate) use variables::unexpanded_variables;
+pub(crate) use variables::{misplaced_variables, unexpanded_variables};
 
 /// A longer time is a mistake, and may be beyond the range of a clock.
 const DURATION_MAX: Duration = Duration::from_secs(86_400);
@@ -53,6 +53,10 @@ pub(crate) fn unknown_format(text: &str) -> Option<Problem> {
 
 /// The mistakes in a file, in the order of its text.
 pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
+    check_all(file, text).finish()
+}
+
+fn check_all<'a>(file: &'a Definition, text: &'a str) -> Check<'a> {
     let mut check = Check::of(file, text);
     check.names();
     check.definitions();
@@ -79,7 +83,7 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
         check.further = check.shard_placeholders();
         check.command(leader, leader.location(), Scope::Node);
     }
-    check.finish()
+    check
 }
 
 struct Check<'a> {
@@ -87,6 +91,8 @@ struct Check<'a> {
     source: Source<'a>,
     /// Placeholders that only the field being checked has, such as those of the target in `operators`.
     further: Vec<String>,
+    /// Where the texts with placeholders begin.
+    templates: Vec<Option<Location>>,
     problems: Vec<Problem>,
 }
 
@@ -96,6 +102,7 @@ impl<'a> Check<'a> {
             file,
             source: Source(text),
             further: Vec::new(),
+            templates: Vec::new(),
             problems: Vec::new(),
         }
     }

@@ -169,6 +169,7 @@ impl<'a> Check<'a> {
         is_whole: bool,
     ) {
         let further = &[further, &self.further].concat();
+        self.templates.push(start);
         if text.contains('\0') {
             self.refuse(start, "a text cannot have a NUL character", "remove it");
         }

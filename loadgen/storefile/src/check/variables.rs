@@ -1,14 +1,14 @@
-//! Warns about what looks like a variable, and reaches the store as text. The store itself may expand it, so it is no error.
+//! Variables that would reach the store as text.
 
 use std::sync::LazyLock;
 
-use hosts::yaml::Problem;
+use hosts::yaml::{Location, Problem, Variables};
 use regex_lite::Regex;
 
 use super::Check;
 use super::plausibility::commands;
+use crate::StoreFile;
 use crate::model::Text;
-use crate::{StoreFile, encoding, template};
 
 /// The variables of shells, Compose, Kubernetes and Jinja, each with its name in a group; and the home directory.
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
@@ -21,6 +21,25 @@ const INTERPRETERS: [&str; 13] = [
     "sh", "bash", "dash", "ash", "ksh", "zsh", "fish", "su", "awk", "perl", "php", "python", "ruby",
 ];
 
+/// Refuses `{env.NAME}` in the fields that have no placeholders.
+pub(crate) fn misplaced_variables(file: &StoreFile) -> Vec<Problem> {
+    let checks = [file, file.for_load()].map(|view| super::check_all(view, &file.text));
+    let templates = Vec::from_iter(checks.into_iter().flat_map(|check| check.templates));
+    let rule = |path: &[&str], place: Option<Location>| match path {
+        ["install" | "holds" | "settings", ..] | ["loadgen", "settings", ..] | [.., "source"] => {
+            Variables::Allowed
+        }
+        // The texts within a body are checked as parts of it.
+        [outer @ .., _] if outer.contains(&"json") => Variables::Allowed,
+        _ if templates.contains(&place) => Variables::Allowed,
+        _ => Variables::Refused,
+    };
+    let advice =
+        "write the value here; commands, files, requests and the defaults of `settings` take variables";
+    hosts::yaml::misplaced_variables(&file.text, &rule, advice)
+}
+
+/// Warns about the variables of other languages. The store itself may expand them, so they are no errors.
 pub(crate) fn unexpanded_variables(file: &StoreFile) -> Vec<Problem> {
     let check = Check::of(file, &file.text);
     let words = commands(file).filter(|command| !has_script(command)).flatten();
@@ -72,9 +91,7 @@ fn unexpanded(check: &Check<'_>, text: &Text) -> Option<Problem> {
 }
 
 fn unset(header: &Text) -> Option<Problem> {
-    let mut variables =
-        template::names(header).filter_map(|name| encoding::split(name).0.strip_prefix("env."));
-    let name = variables.find(|name| std::env::var_os(name).is_none())?;
+    let name = hosts::variables::first_unset(header)?;
     let message =
         format!("the environment variable {name} is not set, so this header is sent without its value");
     Some(Problem::warning(header.location(), message))

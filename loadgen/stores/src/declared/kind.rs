@@ -205,12 +205,7 @@ impl StoreKind for DeclaredStore {
             .unwrap_or_default()
     }
 
-    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
-        let observers = |inspector: &dyn Inspector| inspector.observers(nodes, &Security::default());
-        self.inspector.map_or_else(Vec::new, observers)
-    }
-
-    fn observers_with(
+    fn observers(
         &self,
         plan: &Plan,
         client: &Arc<dyn Target>,
@@ -219,7 +214,9 @@ impl StoreKind for DeclaredStore {
     ) -> Vec<Box<dyn Observer>> {
         match self.inspector {
             Some(inspector) => inspector.observers(nodes, security),
-            None => self.observation.observers(&self.launcher, plan, client, nodes),
+            None => self
+                .observation
+                .observers(&self.launcher, plan, client, nodes, security),
         }
     }
 

@@ -101,8 +101,7 @@ pub(super) fn shown_words(
     let mut words = masked.words_with(node, command, &mask_options(additional));
     for text in command {
         for name in template::names(text) {
-            // Encodings may follow the name of the variable.
-            let variable = name.strip_prefix("env.").and_then(|rest| rest.split('.').next());
+            let variable = hosts::variables::named_by(name);
             if let Some((variable, value)) = variable.zip(values.value(node, name)) {
                 let shown = mask_setting(variable, &value);
                 for word in &mut words {

@@ -125,9 +125,10 @@ impl Endpoints {
         let has_files = files.ca.is_some() || files.certificate.is_some();
         let names_system = files.ca.as_deref() == Some(Path::new(SYSTEM));
         let verify = match self.mode() {
-            // libpq trusts the system's CAs only together with the name of the host, and then demands TLS.
+            // With the system's CAs, libpq demands TLS.
             Some(Mode::Prefer) if names_system && self.dialect.is_libpq => None,
-            Some(Mode::VerifyCa) if (names_system || files.ca.is_none()) && self.dialect.is_libpq => None,
+            // Anybody can get a certificate from one of the system's CAs, so those count only together with the name of the host.
+            Some(Mode::VerifyCa) if names_system || files.ca.is_none() => None,
             None if files.ca.is_none() && has_files => {
                 return Err(format!(
                     "a client certificate needs TLS: add --tls-ca with the authority of the nodes, or `--tls-ca {SYSTEM}`"
@@ -150,7 +151,6 @@ impl Endpoints {
             }
             Some(Mode::Prefer | Mode::Require) => match &files.ca {
                 None => Some(Verify::Nothing),
-                // Anybody can get a certificate from one of the system's CAs.
                 Some(_) if names_system => None,
                 Some(_) => Some(Verify::Authority),
             },

@@ -25,6 +25,11 @@ pub(super) fn list(nodes: &str, default_ports: &[String]) -> Result<Vec<String>,
 }
 
 fn complete(address: &str, default_port: Option<&str>) -> Result<String, &'static str> {
+    if address.contains('$') {
+        return Err(
+            "nothing has replaced this variable; in a shell, put the URL in double quotes, and in a file, write {env.NAME}",
+        );
+    }
     if address.is_empty() {
         return Err("it is empty; remove the extra comma");
     }

@@ -5,6 +5,7 @@
 
 mod access;
 mod address;
+pub mod client;
 mod parameters;
 mod scheme;
 #[cfg(test)]

@@ -52,7 +52,6 @@ pub(crate) struct EtcdInspector;
 
 impl Inspector for EtcdInspector {
     fn describe(&self, info: &mut StoreInfo) {
-        info.takes_tls = true;
         info.has_quota = true;
     }
 

@@ -42,10 +42,16 @@ impl StoreKind for Lines {
     }
 
     fn protocol(&self, _port: usize) -> Option<Protocol> {
-        Some(Protocol::Own(|address| pingable(Connection::open(address))))
+        Some(Protocol::Own(|address, _| pingable(Connection::open(address))))
     }
 
-    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
+    fn observers(
+        &self,
+        _: &Plan,
+        _: &Arc<dyn Target>,
+        nodes: &[(String, String)],
+        _: &hosts::security::client::Security,
+    ) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver(address.to_owned()))
     }
 

@@ -20,7 +20,7 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, StoreInfo, credential, observe_each,
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, StoreInfo, as_client, observe_each,
 };
 use crate::target::sql::DATABASE;
 use client::connection::Connection;
@@ -97,8 +97,9 @@ impl Inspector for GaleraInspector {
     }
 
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
-        port.is_none()
-            .then_some(Protocol::Own(|address| pingable(Connection::open(address))))
+        port.is_none().then_some(Protocol::Own(|address, security| {
+            pingable(Connection::open(address, security))
+        }))
     }
 
     fn is_settled<'a>(&self, cluster: StartedCluster<'a>, _limit: Duration) -> Answer<'a, ()> {
@@ -117,9 +118,7 @@ impl Inspector for GaleraInspector {
 
     fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            let mut connection = Connection::log_in(address, credential(security).as_deref())
-                .await
-                .ok()?;
+            let mut connection = Connection::open(address, &as_client(security)).await.ok()?;
             let mut settings = Settings::new();
             for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
                 let query = format!(
@@ -140,7 +139,7 @@ impl Inspector for GaleraInspector {
     fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
-            credential: credential(security),
+            security: as_client(security),
             connection: None,
         })
     }

@@ -5,11 +5,12 @@ use tokio::time::timeout;
 
 use super::client::connection::Connection;
 use crate::store::{Answer, Observer, SAMPLE_TIMEOUT};
+use crate::wire::Security;
 
 /// Samples the position and the data of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
-    pub(super) credential: Option<String>,
+    pub(super) security: Security,
     pub(super) connection: Option<Connection>,
 }
 
@@ -22,9 +23,7 @@ impl Observer for NodeObserver {
             // The connection is kept only after a complete response: a late one must not be taken for the response to the next query.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => Connection::log_in(&self.address, self.credential.as_deref())
-                    .await
-                    .ok()?,
+                None => Connection::open(&self.address, &self.security).await.ok()?,
             };
             let status = Status::read(&connection.ask(STATUS).await.ok()??)?;
             // Fails before the first write, and without a majority.
@@ -63,7 +62,12 @@ pub(super) struct Status {
 
 impl Status {
     pub(super) async fn ask(address: &str) -> Option<Status> {
-        let asked = async { Connection::open(address).await?.ask(STATUS).await };
+        let asked = async {
+            Connection::open(address, &Security::default())
+                .await?
+                .ask(STATUS)
+                .await
+        };
         Status::read(&timeout(SAMPLE_TIMEOUT, asked).await.ok()?.ok()??)
     }
 

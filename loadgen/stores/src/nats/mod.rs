@@ -57,7 +57,7 @@ impl Inspector for NatsInspector {
     }
 
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
-        let protocol = Protocol::Own(|address| pingable(Connection::open(address)));
+        let protocol = Protocol::Own(|address, _| pingable(Connection::open(address)));
         matches!(port, None | Some("route")).then_some(protocol)
     }
 

@@ -17,7 +17,8 @@ use storefile::StoreFile;
 
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::{
-    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, credential, observe_each,
+    Answer, Attempt, Inspector, Introduction, Observer, Protocol, Settings, StartedCluster, as_client,
+    observe_each,
 };
 use crate::target::sql::DATABASE;
 pub(crate) use guarantees::MANUAL;
@@ -128,10 +129,14 @@ impl Inspector for PatroniInspector {
 
     fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            client::connection::settings(address, credential(security).as_deref(), &guarantees::DURABILITY)
+            client::connection::settings(address, &as_client(security), &guarantees::DURABILITY)
                 .await
                 .ok()
         })
+    }
+
+    fn introduction<'a>(&self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
+        Box::pin(async move { Ok(observe::introduction(address).await) })
     }
 
     fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::{PATRONI, guarantees};
 use crate::store::http::Http;
-use crate::store::{Answer, Observer, StartedCluster};
+use crate::store::{Answer, Introduction, Observer, StartedCluster};
 
 /// Whether one server leads, and all others follow it; in synchronous mode, a commit must wait for one of them.
 pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> Option<()> {
@@ -32,6 +32,16 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
     let is_complete = streaming.count() == plan.seats.len() - 1;
     // A single node has nobody to wait for.
     (is_complete && (!is_synchronous || has_synchronous || followers.is_empty())).then_some(())
+}
+
+/// The name of the member whose Patroni has this address. Releases before 3.1 do not report it.
+pub(super) async fn introduction(address: &str) -> Option<Introduction> {
+    let name = Status::of(address).await?.patroni.name?;
+    Some(Introduction {
+        name,
+        members: Vec::new(),
+        mentions_names: false,
+    })
 }
 
 /// Samples role, timeline and position of one server.
@@ -59,6 +69,12 @@ struct Status {
     xlog: Position,
     /// The connections of standbys, including those that are taking a base backup.
     replication: Vec<Follower>,
+    patroni: Member,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Member {
+    name: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]

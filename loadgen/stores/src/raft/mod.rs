@@ -11,10 +11,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 use hosts::security::client::Security;
-use proto::raft::state_service_client::StateServiceClient;
+
 use storefile::yaml_switch;
 
-use crate::store::probe::channel;
 use crate::store::{
     Attempt, Capability, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
 };
@@ -94,10 +93,13 @@ impl StoreKind for Raft {
         true
     }
 
-    fn introduction<'a>(&'a self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
+    fn introduction<'a>(
+        &'a self,
+        address: &'a str,
+        security: &'a Security,
+    ) -> Attempt<'a, Option<Introduction>> {
         Box::pin(async move {
-            let node = channel(address).connect_lazy();
-            let state = StateObserver(StateServiceClient::new(node)).dump(0).await;
+            let state = StateObserver::new(address, security).dump(0).await;
             let state = state.ok_or_else(|| "did not report its state; try again".to_owned())?;
             let members = state.members.into_iter().map(|member| member.node_id);
             Ok(Some(Introduction {
@@ -108,9 +110,13 @@ impl StoreKind for Raft {
         })
     }
 
-    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
-        observe_each(nodes, |_, address| {
-            StateObserver(StateServiceClient::new(channel(address).connect_lazy()))
-        })
+    fn observers(
+        &self,
+        _: &Plan,
+        _: &Arc<dyn Target>,
+        nodes: &[(String, String)],
+        security: &Security,
+    ) -> Vec<Box<dyn Observer>> {
+        observe_each(nodes, |_, address| StateObserver::new(address, security))
     }
 }

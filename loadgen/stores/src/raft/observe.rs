@@ -1,19 +1,40 @@
 //! Samples the complete state of a node, through `StateService` (`proto/state.proto`).
 
+use hosts::security::client::{Security, with_token};
 use proto::raft::state_service_client::StateServiceClient;
 use proto::raft::{DumpStateRequest, DumpStateResponse};
 use record::{NodeLog, NodeSample, Role};
 use tonic::transport::Channel;
 
-use crate::store::{Answer, Observer};
+use super::client::Raft;
+use crate::store::{Answer, Observer, SAMPLE_TIMEOUT};
+use crate::target::Target;
+use crate::wire;
 
 /// Samples the complete state of one node.
-pub(super) struct StateObserver(pub(super) StateServiceClient<Channel>);
+pub(super) struct StateObserver {
+    client: StateServiceClient<Channel>,
+    security: Security,
+}
 
 impl StateObserver {
+    pub(super) fn new(address: &str, security: &Security) -> StateObserver {
+        let channel = wire::channel(address, SAMPLE_TIMEOUT, security.without_token());
+        StateObserver {
+            client: StateServiceClient::new(channel),
+            security: security.clone(),
+        }
+    }
+
     /// The node's state, with the digest at `digest_index`, or at its last applied index if that is 0.
     pub(super) async fn dump(&mut self, digest_index: u64) -> Option<DumpStateResponse> {
-        let answer = self.0.dump_state(DumpStateRequest { digest_index }).await;
+        let mut request = tonic::Request::new(DumpStateRequest { digest_index });
+        if let Some(token) = with_token(&self.security, &|token| Raft.credential(token)).credential() {
+            request
+                .metadata_mut()
+                .insert("authorization", token.parse().ok()?);
+        }
+        let answer = self.client.dump_state(request).await;
         Some(answer.ok()?.into_inner())
     }
 }

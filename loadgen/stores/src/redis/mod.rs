@@ -19,7 +19,7 @@ use crate::store::dialect::{Dialect, Login, Rule};
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, credential, observe_each,
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, as_client, observe_each,
 };
 use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
@@ -71,7 +71,7 @@ pub(crate) struct RedisInspector;
 
 impl Inspector for RedisInspector {
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
-        let protocol = Protocol::Own(|address| pingable(Connection::open(address)));
+        let protocol = Protocol::Own(|address, security| pingable(Connection::open(address, security)));
         matches!(port, None | Some(sentinel::PORT)).then_some(protocol)
     }
 
@@ -81,9 +81,7 @@ impl Inspector for RedisInspector {
 
     fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            let mut connection = Connection::log_in(address, credential(security).as_deref())
-                .await
-                .ok()?;
+            let mut connection = Connection::open(address, &as_client(security)).await.ok()?;
             let mut settings = Settings::new();
             for name in guarantees::PERSISTENCE {
                 settings.extend(
@@ -101,7 +99,7 @@ impl Inspector for RedisInspector {
         let term = ObservedTerm::default();
         observe_each(nodes, |_, address| ServerObserver {
             address: address.to_owned(),
-            credential: credential(security),
+            security: as_client(security),
             connection: None,
             term: term.clone(),
             last_offset: None,

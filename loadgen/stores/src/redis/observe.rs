@@ -10,6 +10,7 @@ use super::client::connection::Connection;
 use crate::redis::client::resp::Value;
 use crate::store::terms::ObservedTerm;
 use crate::store::{Answer, Observer, SAMPLE_TIMEOUT};
+use crate::wire::Security;
 
 /// A server serves no client while it computes a digest, so a digest stands for its offset for this many times as long as it took.
 const PAUSE_PER_DIGEST_TIME: u32 = 10;
@@ -22,7 +23,7 @@ const SHORT_DIGEST_TIME: Duration = Duration::from_millis(20);
 /// Samples the role, the replication offset and the data of one server.
 pub(super) struct ServerObserver {
     pub(super) address: String,
-    pub(super) credential: Option<String>,
+    pub(super) security: Security,
     pub(super) connection: Option<Connection>,
     pub(super) term: ObservedTerm,
     /// The replication offset in the last sample.
@@ -75,9 +76,7 @@ impl Observer for ServerObserver {
             // The connection is kept only after a complete response: a late one must not be taken for the response to the next command.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => Connection::log_in(&self.address, self.credential.as_deref())
-                    .await
-                    .ok()?,
+                None => Connection::open(&self.address, &self.security).await.ok()?,
             };
             let info = connection.ask(&["INFO", "replication"], text).await.ok()??;
             let mut sample = self.interpret(&info);
@@ -208,7 +207,7 @@ mod tests {
         let terms = vec![ObservedTerm::default(); 2].into_iter();
         let nodes = terms.map(|term| ServerObserver {
             address: String::new(),
-            credential: None,
+            security: Security::default(),
             connection: None,
             term,
             last_offset: None,

@@ -9,6 +9,7 @@ use super::client::connection::Connection;
 use super::observe::text;
 use crate::redis::client::resp::Value;
 use crate::store::StartedCluster;
+use crate::wire::Security;
 
 /// The name under which the Sentinels know the cluster.
 pub(super) const CLUSTER: &str = "whitewater";
@@ -53,7 +54,7 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
 }
 
 async fn ask<T>(port: u16, words: &[&str], read: impl FnOnce(Value<'_>) -> T) -> Result<T, String> {
-    let mut connection = Connection::open(&format!("127.0.0.1:{port}")).await?;
+    let mut connection = Connection::open(&format!("127.0.0.1:{port}"), &Security::default()).await?;
     connection.ask(words, read).await
 }
 

@@ -58,6 +58,10 @@ pub enum Capability {
     Workloads,
     /// Settings of the store.
     Settings,
+    /// Commands of the user as faults.
+    Commands,
+    /// Restarts with other settings or programs.
+    Upgrades,
 }
 
 impl Capability {
@@ -108,6 +112,8 @@ impl fmt::Display for Capability {
             Capability::Scans => "run clients that scan",
             Capability::Sessions => "run clients with sessions",
             Capability::Workloads => "run workloads beside the load",
+            Capability::Commands => "run commands",
+            Capability::Upgrades => "restart nodes with other settings or programs",
             Capability::Settings => "apply the settings under `with`",
         })
     }

@@ -3,22 +3,22 @@
 use std::fmt::Display;
 use std::io;
 
+use hosts::security::client;
 use thiserror::Error;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::wire::{Codec, CodecError, Received, RpcStatus};
+use crate::wire::{Codec, CodecError, Preamble, Received, RpcStatus, Security, Socket};
 
-const READ_BYTES: usize = 16 << 10;
-
+/// A bare connection, for a library that adds TLS itself.
 pub(crate) async fn connect(address: &str) -> Result<TcpStream, String> {
-    open_stream(address).await.map_err(failed)
+    let stream = TcpStream::connect(address).await.map_err(failed)?;
+    stream.set_nodelay(true).map_err(failed)?;
+    Ok(stream)
 }
 
-async fn open_stream(address: &str) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
+/// The TLS and the login of the clients, for a store whose codec takes the token, password or `user:password` as it is.
+pub fn as_client(security: &client::Security) -> Security {
+    client::with_token(security, &|token| ("login", token.to_owned()))
 }
 
 /// Why a [`DirectConnection`] has no result.
@@ -54,20 +54,40 @@ pub(crate) struct DirectConnection<C> {
 }
 
 struct Transport {
-    stream: TcpStream,
+    socket: Socket,
     received: Vec<u8>,
     out: Vec<u8>,
 }
 
+/// A codec, and what it sends after the handshake.
+struct Opening<'a>(&'a mut dyn Codec, &'a mut Vec<u8>);
+
+impl Preamble for Opening<'_> {
+    fn negotiate_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, CodecError> {
+        self.0.negotiate_tls(received, plain, self.1)
+    }
+
+    fn before_tls_records(&mut self, received: &[u8]) -> Result<Option<usize>, CodecError> {
+        self.0.before_tls_records(received, self.1)
+    }
+}
+
 impl<C: Codec> DirectConnection<C> {
-    /// Connects, and logs in.
-    pub(crate) async fn open(address: &str, mut codec: C) -> Result<DirectConnection<C>, DirectError> {
+    /// Connects with the TLS of `security`, and logs in with what the codec has.
+    pub(crate) async fn open(
+        address: &str,
+        security: &Security,
+        mut codec: C,
+    ) -> Result<DirectConnection<C>, DirectError> {
+        let (security, mut out) = (security.clone().without_http2(), Vec::new());
+        let awaits_ready = codec.open(&mut out);
+        let socket = Socket::open(address, &security, &mut Opening(&mut codec, &mut out)).await?;
         let mut transport = Transport {
-            stream: open_stream(address).await?,
+            socket,
             received: Vec::new(),
-            out: Vec::new(),
+            out,
         };
-        if codec.open(&mut transport.out) {
+        if awaits_ready {
             transport.run(&mut codec).await?;
         }
         Ok(DirectConnection { codec, transport })
@@ -87,11 +107,10 @@ impl Transport {
     /// Writes and reads until the server is ready, or has answered a request.
     async fn run(&mut self, codec: &mut dyn Codec) -> Result<Vec<u8>, DirectError> {
         loop {
-            self.stream.write_all(&self.out).await?;
+            self.socket.send(&self.out).await?;
             self.out.clear();
             let Some((length, meaning)) = codec.decode(&self.received, &mut self.out)? else {
-                self.received.reserve(READ_BYTES);
-                if self.stream.read_buf(&mut self.received).await? == 0 {
+                if !self.socket.receive(&mut self.received).await? {
                     return Err(DirectError::Closed);
                 }
                 continue;
@@ -112,6 +131,8 @@ impl Transport {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 pub(crate) async fn scripted_server(script: &'static [(&'static str, &'static str)]) -> String {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {

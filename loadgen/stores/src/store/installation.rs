@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use hosts::security::client::{Security, with_token};
 use serde::{Deserialize, Serialize};
 
 use super::StoreInfo;
@@ -29,8 +28,12 @@ pub struct Installation {
     pub survives_handshakes: bool,
     /// Whether a member listens only once a majority runs, so that a majority cannot be started one after the other.
     pub needs_majority_to_start: bool,
-    /// Whether a member that demands a login refuses probes, which do not log in.
+    /// Whether a member that demands a login refuses a probe without one.
     pub probes_need_login: bool,
+    /// Whether the probes of the port for clients use their TLS and login.
+    pub probes_as_client: bool,
+    /// Whether the `transfer` of the store file works with the names that the members report.
+    pub takes_transfers: bool,
     /// For how long members may still name a leader that they have lost with their connections. NATS 2.9 damages a bucket that is created
     /// meanwhile.
     pub reconnect_time: Duration,
@@ -56,6 +59,8 @@ const ANY: Installation = Installation {
     survives_handshakes: false,
     needs_majority_to_start: false,
     probes_need_login: false,
+    probes_as_client: false,
+    takes_transfers: false,
     reconnect_time: Duration::ZERO,
 };
 const WITH_RAFT: Installation = Installation {
@@ -89,6 +94,7 @@ fn known(info: &StoreInfo) -> Known {
             &[("", 6379), ("sentinel", 26379)],
             Installation {
                 probes_need_login: true,
+                probes_as_client: true,
                 ..any
             },
         ),
@@ -106,6 +112,7 @@ fn known(info: &StoreInfo) -> Known {
             &[("", 2181), ("quorum", 2888), ("election", 3888)],
             Installation {
                 relayed_ports: 1,
+                probes_as_client: true,
                 ..ANY
             },
         ),
@@ -116,6 +123,7 @@ fn known(info: &StoreInfo) -> Known {
                 relayed_ports: 1,
                 needs_majority_to_start: true,
                 probes_need_login: true,
+                probes_as_client: true,
                 ..ANY
             },
         ),
@@ -132,6 +140,7 @@ fn known(info: &StoreInfo) -> Known {
                     .and_then(|file| file.port_number("patroni"))
                     .unwrap_or_default(),
                 needs_majority_to_start: true,
+                takes_transfers: true,
                 ..any
             },
         },
@@ -139,15 +148,18 @@ fn known(info: &StoreInfo) -> Known {
     }
 }
 
-/// The token, password or `user:password` with which observers log in, as clients do.
-pub(crate) fn credential(security: &Security) -> Option<String> {
-    let wire = with_token(security, &|token| ("login", token.to_owned()));
-    wire.credential().map(str::to_owned)
-}
-
 impl Installation {
     /// The observer of NATS asks this address, at the number of the port for clients.
     pub const STATUS_PAGE_HOST: [u8; 4] = [127, 0, 0, 2];
+
+    /// The same store without the program that manages its server, such as PostgreSQL without Patroni; `None` if it has no such program.
+    pub fn unmanaged(self) -> Option<Installation> {
+        (self.main_port != 0).then_some(Installation {
+            main_port: 0,
+            needs_majority_to_start: false,
+            ..self
+        })
+    }
 
     /// Whether every member listens on this port.
     pub fn needs(&self, port: usize) -> bool {

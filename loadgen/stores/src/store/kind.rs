@@ -44,8 +44,6 @@ pub struct StoreInfo {
     pub advertises: bool,
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
     pub needs_this_machine: Option<&'static str>,
-    /// Whether external clusters of the store can be tested if their clients need TLS.
-    pub takes_tls: bool,
     /// Whether the store's nodes have a [`StoreKind::quota_gauge`].
     pub has_quota: bool,
     /// Whether one of the store's nodes leads the others.
@@ -82,7 +80,7 @@ impl StoreInfo {
             wants_namespaces: false,
             advertises: true,
             needs_this_machine: None,
-            takes_tls: false,
+
             has_quota: false,
             has_leader: true,
         }
@@ -188,18 +186,13 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     }
 
     /// An observer for each of `nodes`, which are given by name and address; see [`StoreKind::observed_port`].
-    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>>;
-
-    /// Like [`StoreKind::observers`], for nodes that may accept only TLS, or are observed by the client of their cluster.
-    fn observers_with(
+    fn observers(
         &self,
-        _plan: &Plan,
-        _client: &Arc<dyn Target>,
+        plan: &Plan,
+        client: &Arc<dyn Target>,
         nodes: &[(String, String)],
-        _: &Security,
-    ) -> Vec<Box<dyn Observer>> {
-        self.observers(nodes)
-    }
+        security: &Security,
+    ) -> Vec<Box<dyn Observer>>;
 
     /// Checks that need information which the store does not provide, each with the reason. Those that use samples are
     /// `log_matching`, `leader_completeness`, `one_leader_per_term`, `applied_within_commit`, `monotonic` and `same_state`.

@@ -1,5 +1,6 @@
 //! What a run with faults needs of a store besides its client: how to start, probe and observe its nodes, and what it guarantees.
 
+mod by_client;
 mod capability;
 pub(crate) mod connect;
 pub(crate) mod dialect;
@@ -23,13 +24,15 @@ use std::time::Duration;
 
 use crate::target::Package;
 
+pub use by_client::observe_by_client;
 pub use capability::Capability;
+pub use connect::as_client;
 pub use expiry::{ClockError, Expiry, ExpiryAllowance};
 pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Ending, Guarantees, PromisedIsolation, Setup, Statement};
 pub(crate) use inspector::{Inspector, Manual, StartedCluster};
 pub use installation::Installation;
-pub(crate) use installation::credential;
+
 pub(crate) use kind::observe_each;
 pub use kind::{
     Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, setting_flag,

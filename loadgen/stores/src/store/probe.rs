@@ -10,6 +10,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::http::Http;
 use super::{Attempt, SAMPLE_TIMEOUT};
+use crate::wire::Security;
 
 /// Some stores refuse larger requests.
 const REQUEST_BYTES_MAX: usize = 500_000;
@@ -24,7 +25,7 @@ pub enum Protocol {
     /// HTTP, with the path of a page that always exists, such as `/version`.
     Http(&'static str),
     /// A protocol that only this store speaks. The function connects to an address: see `pingable`.
-    Own(fn(&str) -> Attempt<'_, Box<dyn Ping>>),
+    Own(for<'a> fn(&'a str, &'a Security) -> Attempt<'a, Box<dyn Ping>>),
 }
 
 /// A connection on which a node responds to requests that change nothing. After an error, it is not used again.
@@ -33,7 +34,7 @@ pub trait Ping: Send {
     fn ping(&mut self, bytes: usize) -> Attempt<'_, ()>;
 }
 
-/// For [`Protocol::Own`], as in `Protocol::Own(|address| pingable(Connection::open(address)))`.
+/// For [`Protocol::Own`], as in `Protocol::Own(|address, security| pingable(Connection::open(address, security)))`.
 pub(crate) fn pingable<'a, C: Ping + 'static>(
     opened: impl Future<Output = Result<C, String>> + Send + 'a,
 ) -> Attempt<'a, Box<dyn Ping>> {
@@ -48,7 +49,11 @@ pub struct ProbeConnection(Box<dyn Ping>);
 
 impl ProbeConnection {
     /// Connects and makes one request, so that later requests are not delayed by the handshake.
-    pub async fn open(protocol: Protocol, address: &str) -> Result<ProbeConnection, String> {
+    pub async fn open(
+        protocol: Protocol,
+        address: &str,
+        security: &Security,
+    ) -> Result<ProbeConnection, String> {
         let opened: Box<dyn Ping> = match protocol {
             Protocol::KeyValue => {
                 let channel = channel(address).connect().await;
@@ -59,7 +64,7 @@ impl ProbeConnection {
                 let http = Http::open(address).await?;
                 Box::new(Page { http, path })
             }
-            Protocol::Own(open) => open(address).await?,
+            Protocol::Own(open) => open(address, security).await?,
         };
         let mut connection = ProbeConnection(opened);
         connection.request(0).await?;
@@ -77,7 +82,11 @@ impl ProbeConnection {
                     _ = turns.tick() => {}
                 }
                 let address = address.to_owned();
-                probes.spawn(async move { ProbeConnection::open(protocol, &address).await.map(drop) });
+                probes.spawn(async move {
+                    ProbeConnection::open(protocol, &address, &Security::default())
+                        .await
+                        .map(drop)
+                });
             }
         };
         let outcome = timeout(FIRST_RESPONSE_TIMEOUT, first_outcome).await;
@@ -163,13 +172,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_slow_node_has_started_and_a_silent_one_has_not() {
         static HAS_ACCEPTED: AtomicBool = AtomicBool::new(false);
-        let slow = Protocol::Own(|_| {
+        let slow = Protocol::Own(|_, _| {
             pingable(async {
                 sleep(4 * SAMPLE_TIMEOUT).await;
                 Ok(Strict)
             })
         });
-        let forgets_its_first_connection = Protocol::Own(|_| {
+        let forgets_its_first_connection = Protocol::Own(|_, _| {
             pingable(async {
                 if !HAS_ACCEPTED.swap(true, Ordering::Relaxed) {
                     pending::<()>().await;
@@ -177,8 +186,8 @@ mod tests {
                 Ok(Strict)
             })
         });
-        let silent = Protocol::Own(|_| pingable(pending::<Result<Strict, String>>()));
-        let refuses = Protocol::Own(|_| pingable(async { Err::<Strict, _>("refused".to_owned()) }));
+        let silent = Protocol::Own(|_, _| pingable(pending::<Result<Strict, String>>()));
+        let refuses = Protocol::Own(|_, _| pingable(async { Err::<Strict, _>("refused".to_owned()) }));
         for (protocol, error) in [
             (slow, None),
             (forgets_its_first_connection, None),
@@ -192,8 +201,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_long_request_is_sent_in_parts() {
-        let protocol = Protocol::Own(|_| pingable(async { Ok(Strict) }));
-        let mut connection = ProbeConnection::open(protocol, "").await.unwrap();
+        let protocol = Protocol::Own(|_, _| pingable(async { Ok(Strict) }));
+        let mut connection = ProbeConnection::open(protocol, "", &Security::default())
+            .await
+            .unwrap();
         assert_eq!(connection.request(2 * REQUEST_BYTES_MAX + 1).await, Ok(()));
     }
 }

@@ -134,7 +134,7 @@ fn refusal() -> Error {
 
 impl Protocol {
     /// Probes any TLS port, whatever protocol it carries. Each request is the beginning of another handshake.
-    pub const TLS: Protocol = Protocol::Own(|address| pingable(ShownCertificate::of(address)));
+    pub const TLS: Protocol = Protocol::Own(|address, _| pingable(ShownCertificate::of(address)));
 }
 
 impl Ping for ShownCertificate {
@@ -237,7 +237,9 @@ mod tests {
         assert!(shown.is_mutual);
         let (other, _) = serve(1, false, &mut server).await;
         assert!(!ShownCertificate::of(&other).await.unwrap().is_mutual);
-        let mut probe = ProbeConnection::open(Protocol::TLS, &address).await.unwrap();
+        let mut probe = ProbeConnection::open(Protocol::TLS, &address, &crate::wire::Security::default())
+            .await
+            .unwrap();
         assert_eq!(probe.request(0).await, Ok(()));
     }
 }

@@ -20,6 +20,11 @@ pub trait TransactionClient: Send {
         steps: &'a [Step],
         may_commit: &'a mut bool,
     ) -> BoxFuture<'a, Result<Lists, TransactionError>>;
+
+    /// Deletes lists, if they are kept apart from the keys of the load. Otherwise they are deleted like those.
+    fn delete_lists<'a>(&'a mut self, _keys: &'a [String]) -> Option<BoxFuture<'a, Result<(), String>>> {
+        None
+    }
 }
 
 impl dyn TransactionClient {

@@ -11,17 +11,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::{sleep_until, timeout};
 
+use super::CodecError;
 use super::codec::{NewCodec, Request};
 use super::core::{Cancelled, Core};
 use super::keep_alive::{Action, KeepAlive};
 use super::machine::Machine;
 use super::pipeline::Pipeline;
-use super::socket::{Socket, closed};
+use super::socket::{Preamble, Socket};
 use super::tokens::{Lease, Tokens};
 use super::{Answer, CallError, Carrier, Completion, Completions, ConnectRefusal, Method, Options, Security};
 use crate::call::Call;
@@ -447,40 +446,18 @@ async fn run_link(
     }
 }
 
-async fn connect(link: &Link, address: &str, security: &Security) -> io::Result<Socket> {
-    let mut stream = TcpStream::connect(address).await?;
-    // Only an optimization, so an error is ignored.
-    let _ = stream.set_nodelay(true);
-    if security.tls.is_some() {
-        ask_for_tls(link, &mut stream).await?;
+impl Preamble for &Link {
+    fn negotiate_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, CodecError> {
+        self.state().machine.start_tls(received, plain)
     }
-    let plain_text = |received: &[u8]| {
-        let length = link.state().machine.before_tls_records(received);
-        length.map_err(io::Error::other)
-    };
-    Socket::open(stream, address, security, plain_text).await
+
+    fn before_tls_records(&mut self, received: &[u8]) -> Result<Option<usize>, CodecError> {
+        self.state().machine.before_tls_records(received)
+    }
 }
 
-/// Exchanges the messages that precede a TLS handshake, if the protocol has any.
-async fn ask_for_tls(link: &Link, stream: &mut TcpStream) -> io::Result<()> {
-    let (mut received, mut buffer) = (Vec::new(), [0; 1024]);
-    loop {
-        let mut plain = Vec::new();
-        let agreed = link.state().machine.start_tls(&received, &mut plain);
-        let agreed = agreed.map_err(io::Error::other)?;
-        stream.write_all(&plain).await?;
-        if agreed {
-            return Ok(());
-        }
-        match stream.read(&mut buffer).await? {
-            0 => {
-                return Err(closed(
-                    "the server closed the connection before the TLS handshake",
-                ));
-            }
-            bytes => received.extend_from_slice(&buffer[..bytes]),
-        }
-    }
+async fn connect(mut link: &Link, address: &str, security: &Security) -> io::Result<Socket> {
+    Socket::open(address, security, &mut link).await
 }
 
 /// Writes and reads until the connection fails, the codec leaves the socket, or a retired link is idle.

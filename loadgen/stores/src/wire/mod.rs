@@ -38,6 +38,7 @@ pub use completions::{Completion, Completions};
 pub use connection::{CallId, Connection, Reply};
 pub use hosts::security::wire::{Security, WireSecurityError};
 pub use refusal::ConnectRefusal;
+pub(crate) use socket::{Preamble, Socket};
 pub use tls_check::speaks_tls;
 pub use tokens::Login;
 pub(crate) use tokens::Tokens;

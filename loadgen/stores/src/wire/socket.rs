@@ -1,17 +1,17 @@
-//! The transport of a connection: TCP, optionally with TLS. Only [`Socket::open`] blocks; reads and writes process as
-//! many bytes as possible.
+//! The transport of a connection: TCP, optionally with TLS. The load polls it, and reads and writes as many bytes as possible.
 
+use std::future::poll_fn;
 use std::io::{self, Read, Write};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use hosts::security::wire::ALPN_HTTP2;
 use rustls::ClientConnection;
-use tokio::io::{AsyncRead, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 
-use super::Security;
+use super::{CodecError, Security};
 
 /// The server speaks TLS, but the connection failed because of it.
 #[derive(Debug, thiserror::Error)]
@@ -21,7 +21,9 @@ pub(super) struct TlsError(String);
 /// Size of the buffer for encrypted data: a few TLS records (RFC 8446, section 5.1).
 const TLS_BUFFER_BYTES: usize = 64 << 10;
 
-pub(super) struct Socket {
+const RECEIVE_BYTES: usize = 16 << 10;
+
+pub(crate) struct Socket {
     stream: TcpStream,
     tls: Option<Tls>,
 }
@@ -32,29 +34,94 @@ struct Tls {
     records: Box<[u8]>,
 }
 
+/// What a protocol exchanges in plain text before TLS begins. The methods are those of [`Codec`](super::Codec).
+pub(crate) trait Preamble: Send {
+    fn negotiate_tls(&mut self, _received: &[u8], _plain: &mut Vec<u8>) -> Result<bool, CodecError> {
+        Ok(true)
+    }
+
+    fn before_tls_records(&mut self, _received: &[u8]) -> Result<Option<usize>, CodecError> {
+        Ok(Some(0))
+    }
+}
+
+/// A protocol whose connections begin with the handshake.
+impl Preamble for () {}
+
+/// Exchanges the messages that precede a TLS handshake, if the protocol has any.
+async fn ask_for_tls(preamble: &mut impl Preamble, stream: &mut TcpStream) -> io::Result<()> {
+    let (mut received, mut buffer) = (Vec::new(), [0; 1024]);
+    loop {
+        let mut plain = Vec::new();
+        let agreed = preamble
+            .negotiate_tls(&received, &mut plain)
+            .map_err(io::Error::other)?;
+        stream.write_all(&plain).await?;
+        if agreed {
+            return Ok(());
+        }
+        match stream.read(&mut buffer).await? {
+            0 => {
+                return Err(closed(
+                    "the server closed the connection before the TLS handshake",
+                ));
+            }
+            bytes => received.extend_from_slice(&buffer[..bytes]),
+        }
+    }
+}
+
 impl Socket {
-    /// The transport over a new connection to `address`, with a TLS handshake if configured. `plain_text` tells how much of what
-    /// the server has sent precedes its first record, once that is known.
-    pub(super) async fn open(
-        stream: TcpStream,
+    /// Connects to `address`, with a TLS handshake if configured. The load, transactions, observers and probes all connect here.
+    pub(crate) async fn open(
         address: &str,
         security: &Security,
-        plain_text: impl Fn(&[u8]) -> io::Result<Option<usize>>,
+        preamble: &mut impl Preamble,
     ) -> io::Result<Socket> {
+        let stream = TcpStream::connect(address).await?;
+        // Only an optimization, so an error is ignored.
+        let _ = stream.set_nodelay(true);
         let mut socket = Socket { stream, tls: None };
         if let Some(config) = &security.tls {
+            ask_for_tls(preamble, &mut socket.stream).await?;
             let name = security.server_name(address)?;
             let session = ClientConnection::new(Arc::clone(config), name);
             socket.tls = Some(Tls {
                 session: session.map_err(io::Error::other)?,
                 records: vec![0; TLS_BUFFER_BYTES].into(),
             });
-            socket.handshake(plain_text).await?;
+            socket.handshake(preamble).await?;
         }
         Ok(socket)
     }
 
-    async fn handshake(&mut self, plain_text: impl Fn(&[u8]) -> io::Result<Option<usize>>) -> io::Result<()> {
+    /// Sends all these bytes.
+    pub(crate) async fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            match self.write(bytes) {
+                Ok(written) => bytes = &bytes[written..],
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.stream.writable().await?,
+                Err(error) => return Err(error),
+            }
+        }
+        while self.flush()? {
+            self.stream.writable().await?;
+        }
+        Ok(())
+    }
+
+    /// Appends the next bytes that arrive. Returns false at the end of the stream.
+    pub(crate) async fn receive(&mut self, received: &mut Vec<u8>) -> io::Result<bool> {
+        let read = poll_fn(|context| {
+            let mut buffer = [0; RECEIVE_BYTES];
+            let bytes = ready!(self.poll(false, &mut buffer, context))?.unwrap_or_default();
+            received.extend_from_slice(&buffer[..bytes]);
+            Poll::Ready(Ok(bytes > 0))
+        });
+        read.await
+    }
+
+    async fn handshake(&mut self, preamble: &mut impl Preamble) -> io::Result<()> {
         let Socket {
             stream,
             tls: Some(tls),
@@ -80,7 +147,8 @@ impl Socket {
                 Ok(mut bytes) => {
                     if let Some(received) = &mut early {
                         received.extend_from_slice(&tls.records[..bytes]);
-                        let Some(length) = plain_text(received)? else {
+                        let Some(length) = preamble.before_tls_records(received).map_err(io::Error::other)?
+                        else {
                             continue;
                         };
                         // The first byte of a record ends the plain text, so all bytes of records came with this read.

@@ -1,18 +1,17 @@
 //! Four-letter words: commands to a node of ZooKeeper outside of a session. Each has a connection of its own, which the node closes after
 //! its answer.
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
 use crate::store::Attempt;
-use crate::store::connect::{connect, failed};
+use crate::store::connect::failed;
 use crate::store::probe::Ping;
+use crate::wire::{Security, Socket};
 
-/// The address of a node, for probes.
-pub(super) struct Address(pub(super) String);
+/// The address of a node and the TLS of its clients, for probes.
+pub(super) struct Address(pub(super) String, pub(super) Security);
 
 /// Sends a four-letter word. The answer may be empty. It has only whole lines: the node may have died within the last one.
-pub(super) async fn ask(address: &str, command: &str) -> Result<String, String> {
-    let answer = exchange(address, command.as_bytes()).await?;
+pub(super) async fn ask(address: &str, security: &Security, command: &str) -> Result<String, String> {
+    let answer = exchange(address, security, command.as_bytes()).await?;
     let text = String::from_utf8_lossy(&answer);
     Ok(text
         .split_inclusive('\n')
@@ -28,7 +27,7 @@ impl Ping for Address {
                 0 => b"srvr".to_vec(),
                 _ => resume_unknown_session(bytes),
             };
-            if exchange(&self.0, &request).await?.is_empty() {
+            if exchange(&self.0, &self.1, &request).await?.is_empty() {
                 Err("the node closed the connection without an answer".to_owned())
             } else {
                 Ok(())
@@ -52,10 +51,12 @@ fn resume_unknown_session(password_bytes: usize) -> Vec<u8> {
     [&(message.len() as i32).to_be_bytes()[..], &message].concat()
 }
 
-async fn exchange(address: &str, request: &[u8]) -> Result<Vec<u8>, String> {
-    let mut stream = connect(address).await?;
-    stream.write_all(request).await.map_err(failed)?;
+async fn exchange(address: &str, security: &Security, request: &[u8]) -> Result<Vec<u8>, String> {
+    let mut socket = Socket::open(address, &security.clone().without_http2(), &mut ())
+        .await
+        .map_err(failed)?;
+    socket.send(request).await.map_err(failed)?;
     let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.map_err(failed)?;
+    while socket.receive(&mut answer).await.map_err(failed)? {}
     Ok(answer)
 }

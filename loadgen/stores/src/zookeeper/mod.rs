@@ -47,26 +47,30 @@ pub(crate) struct ZookeeperInspector;
 
 impl Inspector for ZookeeperInspector {
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
-        port.is_none().then_some(Protocol::Own(|address| {
-            pingable(ready(Ok(four_letter_words::Address(address.to_owned()))))
+        port.is_none().then_some(Protocol::Own(|address, security| {
+            pingable(ready(Ok(four_letter_words::Address(
+                address.to_owned(),
+                security.clone(),
+            ))))
         }))
     }
 
     fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(async move {
-            let mut nodes = Vec::new();
+            let (mut nodes, plain) = (Vec::new(), crate::wire::Security::default());
             for node_spec in &cluster.plan.seats {
                 let address = node_spec.address();
-                let answer = timeout(limit, four_letter_words::ask(&address, "srvr")).await;
+                let answer = timeout(limit, four_letter_words::ask(&address, &plain, "srvr")).await;
                 nodes.push(Status::read(&answer.ok()?.ok()?)?);
             }
             agree(&nodes).then_some(())
         })
     }
 
-    fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
+    fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
+            security: security.without_token().clone(),
             serving_since: None,
             received: None,
             digests: String::new(),

@@ -11,6 +11,7 @@ pub const DIGEST_INTERVAL: u64 = 128;
 /// Samples the role, the last change and the digest of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
+    pub(super) security: crate::wire::Security,
     /// The node's zxid in the first sample after it began to serve, or after its epoch changed.
     pub(super) serving_since: Option<u64>,
     /// The packets that it had received at the last sample. It counts them anew whenever it begins to serve.
@@ -23,7 +24,9 @@ impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             let before = self.serving_since.take();
-            let answer = four_letter_words::ask(&self.address, "srvr").await.ok()?;
+            let answer = four_letter_words::ask(&self.address, &self.security, "srvr")
+                .await
+                .ok()?;
             let status = Status::read(&answer)?;
             let received = field(&answer, "Received: ").and_then(|count| count.parse().ok());
             let has_rejoined = received < std::mem::replace(&mut self.received, received);
@@ -33,7 +36,9 @@ impl Observer for NodeObserver {
             if !is_known {
                 // The old answer must not outlast a failure of this command: the node may have restarted.
                 self.digests.clear();
-                self.digests = four_letter_words::ask(&self.address, "hash").await.ok()?;
+                self.digests = four_letter_words::ask(&self.address, &self.security, "hash")
+                    .await
+                    .ok()?;
             }
             Some(status.to_sample(&self.digests, since))
         })
@@ -159,6 +164,7 @@ mod tests {
             }
         });
         let mut observer = NodeObserver {
+            security: crate::wire::Security::default(),
             address,
             serving_since: None,
             received: None,

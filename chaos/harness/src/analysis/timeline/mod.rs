@@ -47,6 +47,8 @@ pub(crate) struct Timeline<'a> {
     pub(crate) replicas: &'a [String],
     pub(crate) replication: Replication<'a>,
     has_shards: bool,
+    /// Whether another server may answer for a node at any time.
+    has_moving_addresses: bool,
     pub(crate) availability: Availability,
     pub(crate) damage: DamageLog,
     pub(crate) skews: Vec<Skew<'a>>,
@@ -60,6 +62,17 @@ pub(crate) struct Timeline<'a> {
     pub(crate) unsynced_losses: Vec<(Nanos, &'a [String])>,
 }
 
+/// What the nodes of a run are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// Each has every key.
+    Replicas,
+    /// Each has some keys, which are rolled back by themselves.
+    Shards,
+    /// The addresses of a URL, each of which may move to another server.
+    Addresses,
+}
+
 /// A fault that can keep writes from its targets. They are away until they have caught up.
 struct Absence<'a> {
     cause: Cause<'a>,
@@ -70,20 +83,20 @@ struct Absence<'a> {
 }
 
 impl<'a> Timeline<'a> {
-    /// In a store that `has_shards`, each key is rolled back by itself. The caller adds what only a whole record has: the
-    /// availability, the damage and the skews.
+    /// The caller adds what only a whole record has: the availability, the damage and the skews.
     pub(crate) fn new(
         events: Events<'a>,
         guarantees: &Guarantees,
         demands: &dyn Demanded,
-        has_shards: bool,
+        layout: Layout,
     ) -> Timeline<'a> {
         let mut timeline = Timeline {
             events,
             samples: events.samples,
             replicas: events.replicas,
             replication: events.replication(),
-            has_shards,
+            has_shards: layout == Layout::Shards,
+            has_moving_addresses: layout == Layout::Addresses,
             availability: Availability::default(),
             damage: DamageLog::default(),
             skews: Vec::new(),

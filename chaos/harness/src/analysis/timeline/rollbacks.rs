@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use record::Nanos;
+use record::{Nanos, NodeSample, Role};
 use stores::store::{Allowance, Allows, Crashed, Ending, Guarantees};
 
 use super::{Absence, CATCH_UP, Cause, MARGIN, SECOND, Span, Timeline};
@@ -171,7 +171,45 @@ impl<'t, 'a> Finder<'t, 'a> {
             )),
             ..Rollback::new(allowance, None, last.certain_until, Nanos::MAX)
         });
-        seen.chain(unseen).collect()
+        seen.chain(unseen).chain(self.moves(allowance)).collect()
+    }
+
+    /// A rollback for each time that one address led to another leader than before.
+    fn moves(&self, allowance: Allowance) -> Vec<Rollback<'a>> {
+        let (mut last, mut all) = (None::<&NodeSample>, Vec::new());
+        let samples = self
+            .timeline
+            .samples
+            .iter()
+            .filter(|_| self.timeline.has_moving_addresses);
+        for new in samples.filter(|sample| sample.role == Role::Leader) {
+            let Some(old) = last
+                .replace(new)
+                .filter(|old| old.node == new.node && old.incarnation != new.incarnation)
+            else {
+                continue;
+            };
+            let fault = self
+                .absences
+                .iter()
+                .map(|absence| absence.cause)
+                .rfind(|cause| cause.begins() <= new.time);
+            let after = fault
+                .map(|cause| format!(", after {}", cause.named()))
+                .unwrap_or_default();
+            let cause = format!(
+                "the failover behind the address of {} at {}{after}",
+                new.node,
+                seconds(new.time)
+            );
+            // The observer and the clients each keep their connections to the old leader for a while.
+            let (from, until) = (old.time.saturating_sub(MARGIN + DEMOTION), new.time + CATCH_UP);
+            all.push(Rollback {
+                caused_at: fault.map_or(from, Cause::begins),
+                ..Rollback::new(allowance, Some(cause), from, until)
+            });
+        }
+        all
     }
 
     /// The rollback from `old`, which is one of the `earlier` leaders, to `new`.

@@ -75,7 +75,16 @@ pub(super) fn run_with_retries(
     retry: Retry<'_>,
 ) -> Result<SessionResult, Box<dyn Error>> {
     let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
-    let interrupt = runtime.block_on(async { super::watch_for_interrupt() })?;
+    let interrupt = runtime.block_on(async {
+        if entries
+            .iter()
+            .all(|entry| entry.selected.scenario.is_manual_drill())
+        {
+            super::watch_for_interrupt_with("reading every key back, and deleting it")
+        } else {
+            super::watch_for_interrupt()
+        }
+    })?;
     let session = Session::new(arguments, place, name, &entries, interrupt)?;
     Ok(Runs::new(session, &entries, retry).make_all(&runtime)?.finish())
 }
@@ -185,10 +194,10 @@ impl<'a> Session<'a> {
     }
 
     /// Ends the suite after a violation in an external cluster: later runs would report the same damage again, and may make it worse.
-    fn spare_external_cluster(&mut self, outcome: Outcome) {
+    fn spare_external_cluster(&mut self, outcome: Outcome, is_drill: bool) {
         let suite = self.collection.suite();
         let left = suite.planned - suite.runs.len() as u64;
-        if outcome >= Outcome::Liveness && runner::is_external(self.place) && left > 0 {
+        if outcome >= Outcome::Liveness && (is_drill || runner::is_external(self.place)) && left > 0 {
             let left = reports::count(left, "further run");
             self.abort_notice.get_or_insert(format!(
                 "{left} left out after this violation: check the external cluster before you test it again"
@@ -238,7 +247,7 @@ impl<'a> Session<'a> {
         });
         let saved = self.save();
         self.report_failure(saved);
-        self.spare_external_cluster(verdict.outcome);
+        self.spare_external_cluster(verdict.outcome, selected.scenario.is_drill());
         self.verdicts.push(verdict);
     }
 

@@ -19,8 +19,8 @@ use crate::cli::display::RunDisplay;
 use crate::cli::print_stderr;
 use crate::cli::run::{RunArgs, options};
 use crate::cli::scheduler::{Doubt, Jobs, Scheduler, Slot};
-use crate::cli::selection::SelectedScenario;
-use crate::runner::Finished;
+use crate::cli::selection::{ScenarioSource, SelectedScenario};
+use crate::runner::{Finished, SCENARIO_FILE};
 use crate::testbed::wait_for_interrupt;
 
 /// A run that has ended.
@@ -275,32 +275,35 @@ impl<'a> Runs<'a> {
         let folder: PathBuf = self.layout.root().join(&subfolder).components().collect();
         print_stderr(&format!("{name}: {} (seed {seed})", folder.display()));
         let started = Instant::now();
-        let (command, finished, abort_notice) =
-            match options(self.arguments, &selected.source, folder.clone(), seed) {
-                Err(error) => (Vec::new(), Err(error.into()), None),
-                Ok(options) => {
-                    // At the start, because the run may be killed. If the directory is not free, the run says so.
-                    if RunFolder::create(&folder).is_ok() {
-                        reports::cli::mark_latest(&folder, self.layout.root());
-                    }
-                    let display = self.display(selected, name, seed);
-                    let on_event = |event| {
-                        if let Some(display) = &display {
-                            display.event(event);
-                        }
-                    };
-                    let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
-                    let executed = slot
-                        .run(self.place, &selected.scenario, &options, interrupted, &on_event)
-                        .await;
-                    display.into_iter().for_each(RunDisplay::finish);
-                    (
-                        options.command,
-                        executed.result.map_err(Into::into),
-                        executed.abort_notice,
-                    )
+        let source = match &selected.source {
+            ScenarioSource::Flags(_) => folder.join(SCENARIO_FILE).display().to_string(),
+            source => source.to_string(),
+        };
+        let (command, finished, abort_notice) = match options(self.arguments, source, folder.clone(), seed) {
+            Err(error) => (Vec::new(), Err(error.into()), None),
+            Ok(options) => {
+                // At the start, because the run may be killed. If the directory is not free, the run says so.
+                if RunFolder::create(&folder).is_ok() {
+                    reports::cli::mark_latest(&folder, self.layout.root());
                 }
-            };
+                let display = self.display(selected, name, seed);
+                let on_event = |event| {
+                    if let Some(display) = &display {
+                        display.event(event);
+                    }
+                };
+                let interrupted = async |_: &_| wait_for_interrupt(&mut self.interrupt.clone()).await;
+                let executed = slot
+                    .run(self.place, &selected.scenario, &options, interrupted, &on_event)
+                    .await;
+                display.into_iter().for_each(RunDisplay::finish);
+                (
+                    options.command,
+                    executed.result.map_err(Into::into),
+                    executed.abort_notice,
+                )
+            }
+        };
         Attempt {
             subfolder,
             seed,

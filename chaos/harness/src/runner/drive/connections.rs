@@ -11,7 +11,8 @@ use record::NodeInfo;
 
 use super::{Driver, Failure, client_options, connect, connect_with};
 use crate::scenario::{Reads, Scenario};
-use crate::testbed::Service;
+use crate::store::Guarantees;
+use crate::testbed::{Processes, Service};
 use crate::verdict::replicas;
 
 /// Timeout of the probe that learns the nodes' own names.
@@ -47,19 +48,14 @@ impl Driver<'_> {
         Ok((client, Some(load)))
     }
 
-    /// The protocol with the strongest reads of the store, if the reads of the load are weaker.
-    pub(super) fn strongest_target(&self) -> Option<Arc<dyn Target>> {
-        let settings = self.guarantees.strongest_read?.iter();
-        let settings = settings.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        let target = self.service.target.with_settings(&settings.collect());
-        Some(target.expect("a store knows the settings of its own clients"))
-    }
-
     /// A reader for each replica. It has the strongest reads, and local reads, which a follower may serve too.
     pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
         let replicas = replicas(&service.names(), &self.guarantees, &self.monitor.samples());
-        let strongest = self.strongest_target().unwrap_or_else(|| service.target.clone());
+        let strongest = self
+            .strongest_target
+            .clone()
+            .unwrap_or_else(|| service.target.clone());
         let nodes = service.nodes.iter().filter(|node| replicas.contains(&node.id));
         let readers = nodes.map(|node| {
             let clients = vec![
@@ -94,4 +90,12 @@ pub(super) fn node_client(
         ..client_options(scenario, service, reads)
     };
     Ok(Client::of(target, &[&node.endpoint], options)?)
+}
+
+/// The protocol with the strongest reads of the store, if the reads of the load are weaker.
+pub(super) fn strongest_target(testbed: &Processes, guarantees: &Guarantees) -> Option<Arc<dyn Target>> {
+    let settings = guarantees.strongest_read?.iter();
+    let settings = settings.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let target = testbed.cluster().target_with(settings.collect());
+    Some(target.expect("a store knows the settings of its own clients"))
 }

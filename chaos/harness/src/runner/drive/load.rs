@@ -23,7 +23,7 @@ use crate::verdict::{LoadPeriod, RunRecord};
 impl Driver<'_> {
     /// A client for the strongest read of the store and the keys for it, if the reads of the load are weaker.
     fn strong_reader(&self, config: &LoadConfig) -> Result<Option<(Client, Workload)>, Failure> {
-        let Some(target) = self.strongest_target() else {
+        let Some(target) = self.strongest_target.clone() else {
             return Ok(None);
         };
         let options = client_options(self.run.scenario, &self.service, Reads::Linearizable);
@@ -40,10 +40,12 @@ impl Driver<'_> {
         let (quota, pacer) = (self.quota.clone(), self.pacer.clone());
         let (events, mut check) = (self.monitor.events().clone(), self.online.event_hook());
         let (count_keys, acknowledged) = (self.keys.event_hook(), Arc::clone(&self.acknowledged));
+        let signs = self.monitor.signs().clone();
         Some(Box::new(move |event| {
             count_keys(event);
             acknowledged.fetch_add((event.kind == record::EventKind::Ok).into(), Ordering::Relaxed);
             events.follow(event);
+            signs.follow(event);
             if let Some(pacer) = &pacer {
                 pacer.follow(event);
             }
@@ -182,12 +184,13 @@ impl Driver<'_> {
             traffic.await;
         };
         let end = async {
-            let mut interrupt = self.run.interrupt.clone();
+            let (mut interrupt, mut stop) = (self.run.interrupt.clone(), self.stop.clone());
             tokio::select! {
-                biased;
-                () = wait_for_interrupt(&mut interrupt) => interrupted_at = Some(self.clock.now()),
-                () = planned_end => {}
-            }
+                            biased;
+                            () = wait_for_interrupt(&mut interrupt) => interrupted_at = Some(self.clock.now()),
+                            () = wait_for_interrupt(&mut stop) => {}
+            () = planned_end => {}
+                        }
         };
         let load = async {
             let load = self

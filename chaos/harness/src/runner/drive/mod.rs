@@ -2,6 +2,7 @@
 
 mod agreement;
 mod before_final_reads;
+mod by_hand;
 mod capacity;
 mod connections;
 mod failover;
@@ -32,6 +33,7 @@ use tokio::time::Instant;
 
 pub(super) use self::failover::check_measurable;
 pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
+pub(super) use self::first_write::try_one_write;
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -88,6 +90,10 @@ struct Driver<'a> {
     /// Whether the load was lowered to what the store can serve.
     is_slow: bool,
     shards: Option<ShardProbes>,
+    /// Turns true when the user ends a drill whose faults are made by hand.
+    stop: watch::Receiver<bool>,
+    /// The protocol with the strongest reads of the store, if the reads of the load are weaker.
+    strongest_target: Option<Arc<dyn Target>>,
 }
 
 /// Waits until the cluster serves, runs the load and the faults, and then checks the final state. The record lacks the errors, which the
@@ -117,7 +123,9 @@ pub(super) async fn drive(
         adapted = preparation::adapt_scenario(run, testbed, &client, keys, latency) => adapted?,
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     };
-    let run = &run.with_measured_time();
+    let mut run = run.with_measured_time();
+    let stop = by_hand::take_stop(&mut run);
+    let run = &run;
     let scenario = run.scenario;
     let client = if is_slow {
         connect(scenario, &service, Reads::Linearizable)?
@@ -143,14 +151,16 @@ pub(super) async fn drive(
     let clock = RunClock::start();
     let grounds = Grounds::of(scenario, &guarantees, run.options.keep_going);
     let online = OnlineChecker::new(testbed.freezer(), clock, grounds);
-    let kind = Arc::clone(testbed.cluster().kind());
+    let (kind, is_drill) = (Arc::clone(testbed.cluster().kind()), scenario.is_drill());
     let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks), move || {
-        has_terms(&*kind)
+        !is_drill && has_terms(&*kind)
     });
     testbed.observe(clock, on_sample);
     let driver = Driver {
         run,
         keys,
+        stop,
+        strongest_target: connections::strongest_target(testbed, &guarantees),
         is_slow,
         shards: ShardProbes::of(scenario, &service, keys)?,
         service,
@@ -179,9 +189,9 @@ impl Driver<'_> {
     async fn drive(self, testbed: &mut Processes) -> Result<RunRecord, Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let monitor = match self.run.place {
-            None => StallMonitor::start(self.run.folder.path(), self.clock),
+            None if !scenario.is_drill() => StallMonitor::start(self.run.folder.path(), self.clock),
             // The nodes do not use the disk here.
-            Some(_) => None,
+            _ => None,
         };
         let mut clients = self.start_clients();
         let plan = scenario.workloads();
@@ -192,11 +202,13 @@ impl Driver<'_> {
             guarantees: &self.guarantees,
             clock: self.clock,
             seed,
+            keys: self.keys.of_workloads(),
         });
         let mut prober = self.prober()?;
         let traffic = self.await_traffic(workloads.have_enough(&plan));
         let (mut record, final_read_input) = self.run_load(testbed, &mut prober, traffic).await?;
         workloads.stop(self.clock).await;
+        self.record_faults_by_hand(testbed, &mut record);
         if record.missed_wait().is_some() {
             // They decide whether a node has had its time.
             record.stalls = stalls(monitor.as_ref(), testbed).await;

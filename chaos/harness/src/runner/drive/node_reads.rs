@@ -85,6 +85,16 @@ impl Driver<'_> {
     /// After the last write: the nodes that have exited, or have missed the deadline after an episode without a stall of the machine, and
     /// still answer no read. If they are not a minority, the cluster has only just recovered, and all its nodes are awaited.
     pub(super) async fn overdue_nodes(&self, record: &RunRecord) -> Vec<String> {
+        if self.run.scenario.is_drill() {
+            // Only the user knows whether a command or an operator was meant to bring them back.
+            let silent = self
+                .monitor
+                .signs()
+                .silent_nodes()
+                .into_iter()
+                .filter(|_| !record.windows.is_empty());
+            return silent.map(|node| self.service.nodes[node].id.clone()).collect();
+        }
         let mut suspects = record.exited_nodes.clone();
         if let Some(wait) = record.missed_wait()
             && stalled(&record.stalls, wait.from, wait.until) == 0

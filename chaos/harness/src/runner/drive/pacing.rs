@@ -24,6 +24,12 @@ const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
 pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     let scenario = run.scenario;
     let within = scenario.checks.recovers_within;
+    // Nobody knows how long a command takes, and the next one must not hit a store that has not recovered.
+    let adapt_to_commands = |pacer: &Pacer| {
+        if scenario.commands().next().is_some() {
+            pacer.adapt();
+        }
+    };
     let Some(file) = scenario
         .cluster
         .target
@@ -37,7 +43,7 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
             Duration::from_nanos(TRAFFIC_PATIENCE),
             Basis::Scenario,
         ));
-        return waits.then(|| Pacer::new(deadline));
+        return waits.then(|| Pacer::new(deadline)).inspect(adapt_to_commands);
     };
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file =
@@ -51,6 +57,7 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     if within == Within::ADAPTIVE && !(run.is_external() && file.assumes(Assumption::SuitableScenarios)) {
         pacer.adapt();
     }
+    adapt_to_commands(&pacer);
     Some(pacer)
 }
 

@@ -66,7 +66,7 @@ impl Driver<'_> {
             .await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
-        let has_exact_samples = self.run.scenario.cluster.target.assumes(Assumption::ExactSamples);
+        let has_exact_samples = self.run.scenario.assumes(Assumption::ExactSamples);
         let plan = if has_exact_samples {
             FinalReadPlan {
                 client: self.client.clone(),
@@ -218,8 +218,8 @@ impl Driver<'_> {
         let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let names = record.awaited(testbed.damage().sound(&names));
         let mut writes_left = WRITES_PER_DIGEST;
-        // Others may write to an external cluster, and the reference store always has a digest.
-        let may_read = !self.run.is_external() && self.run.scenario.cluster.target.file().is_some();
+        // The reference store always has a digest.
+        let may_read = self.run.scenario.cluster.target.file().is_some();
         let (began, is_still_out) = (self.clock.now(), !serves && record.missed_wait().is_some());
         loop {
             let samples = self.monitor.samples();

@@ -109,13 +109,22 @@ fn tables() -> String {
         ("external, no `restart`", Site::External(Control::NoCommand)),
         ("external containers", Site::External(Control::Container)),
         ("external pods", Site::External(Control::Pod)),
+        ("a URL", Site::Url),
     ];
     let by_site = sites.map(|(title, site)| -> Column<'_> {
         (title, Box::new(move |need, _| site.offers(need, &Store::Raft)))
     });
     let simulator: Column<'_> = (
         "simulator",
-        Box::new(|need, _| Store::Raft.offers(need) && need != Capability::FileOperations),
+        Box::new(|need, _| {
+            Store::Raft.offers(need)
+                && ![
+                    Capability::FileOperations,
+                    Capability::Commands,
+                    Capability::Upgrades,
+                ]
+                .contains(&need)
+        }),
     );
     let by_site = table(&by_site.into_iter().chain([simulator]).collect::<Vec<_>>());
 
@@ -131,7 +140,7 @@ fn tables() -> String {
     row("external", |store| {
         Site::External(Control::Restart).offers(Capability::PeerLinks, store)
     });
-    row("external, with `tls`", |store| store.info().takes_tls);
+
     row("simulator", |store| Engine::Sim.runs(store));
     format!(
         "\n## Faults by store\n\n{by_store}\n## Faults by place and engine\n\n{by_site}\n## Places and engines by store\n\n{places}"

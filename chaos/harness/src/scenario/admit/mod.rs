@@ -67,13 +67,20 @@ pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engi
     if !engine.runs(store) {
         return vec![Refusal::NotSimulated(store.clone())];
     }
+    if scenario.is_drill() && (place.is_some() || engine == Engine::Sim) {
+        return vec![Refusal::UrlWith(if place.is_some() {
+            "--on"
+        } else {
+            "--engine sim"
+        })];
+    }
     let mut refusals = by_store(scenario);
     match (place, external) {
         (Some(place), Some(external)) => refusals.extend(by_external_cluster(scenario, place, &external)),
         (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
         (None, _) => {}
     }
-    let (site, mut needs) = (Site::of(place), scenario.needs());
+    let (site, mut needs) = (scenario.site(place), scenario.needs());
     if scenario
         .cluster
         .with
@@ -84,7 +91,13 @@ pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engi
     }
     let by_site = first_missing(&needs, &|capability| site.offers(capability, store));
     refusals.extend(by_site.into_iter().map(|need| Refusal::SiteLacks(site, need)));
+    if site == Site::Url && (scenario.has_random_faults() || scenario.has_episodes()) {
+        refusals.push(Refusal::UrlWith("`random` and episodes"));
+    }
     if engine == Engine::Sim {
+        let of_processes = |capability| matches!(capability, Capability::Commands | Capability::Upgrades);
+        let real = first_missing(&needs, &|capability| !of_processes(capability));
+        refusals.extend(real.into_iter().map(Refusal::NeedsProcesses));
         let traced = first_missing(&needs, &|capability| capability != Capability::FileOperations);
         refusals.extend(traced.into_iter().map(Refusal::NoSimulatedTracer));
         refusals.extend(scenario.simulated_settings().err().map(Refusal::SimulatorSetting));
@@ -194,7 +207,6 @@ fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &Extern
     let refusals = [
         other_size.map(|hosts| Refusal::OtherSize { nodes, hosts }),
         (ports != info.installation().ports).then(|| Refusal::WrongPorts(store.clone(), ports)),
-        (place.tls().is_some() && !info.takes_tls).then(|| Refusal::NoTls(store.clone())),
     ];
     refusals.into_iter().flatten().collect()
 }
@@ -346,7 +358,7 @@ impl Scenario {
 
     /// Like [`for_run`](Scenario::for_run), with only the first so many random faults.
     pub(crate) fn for_run_up_to(&self, place: Option<&Inventory>, seed: u64, faults_max: usize) -> Scenario {
-        let limited = self.limited_to(Site::of(place));
+        let limited = self.limited_to(self.site(place));
         let drawn = match limited.faults {
             // The generator has to see which fields are open, and fits what it draws.
             Faults::Episodes(_) => limited.drawn(seed),

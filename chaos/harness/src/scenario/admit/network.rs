@@ -20,6 +20,13 @@ pub(crate) fn admit_here(
     executable: &Path,
 ) -> Vec<Refusal> {
     let mut refusals = admit(scenario, place, engine);
+    if refusals.is_empty() {
+        refusals.extend(scenario.missing_program().map(Refusal::NoProgram));
+    }
+    if scenario.is_drill() {
+        refusals.extend(shortage(scenario, engine, hosts::proc::memory::limit()).map(Refusal::Memory));
+        return refusals;
+    }
     if refusals.is_empty() && scenario.cluster.target.has_own_addresses() {
         refusals.extend(
             scenario
@@ -67,6 +74,13 @@ impl Scenario {
         TRACED.into_iter().fold(limited, |limited, capability| {
             limited.drawing_if(capability, || self.can_trace(capability, place, executable))
         })
+    }
+
+    /// The first program of a command that this machine lacks.
+    fn missing_program(&self) -> Option<String> {
+        let mut programs = self.commands().filter_map(|words| words.program());
+        let search_path = std::env::var_os("PATH");
+        programs.find(|name| hosts::process::find_program(name.as_ref(), search_path.as_deref()).is_none())
     }
 
     /// Set if the nodes would bypass the proxies, with the reason if the store would want namespaces.

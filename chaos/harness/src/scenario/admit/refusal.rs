@@ -39,8 +39,14 @@ pub(crate) enum Refusal {
     },
     /// The place names so many ports for each node of an external cluster.
     WrongPorts(Store, usize),
-    /// The external cluster accepts only TLS.
-    NoTls(Store),
+    /// A URL cannot be combined with this.
+    UrlWith(&'static str),
+    /// The owner of the cluster at a URL has not agreed.
+    NoConsent,
+    /// A command of a fault has this program, which is not installed.
+    NoProgram(String),
+    /// The simulator cannot do this.
+    NeedsProcesses(Need),
     /// The option is only for this engine.
     OptionNeeds(RunOption, Engine),
     ArgumentsForExternal,
@@ -66,6 +72,7 @@ impl Refusal {
             Refusal::SimulatorSetting(_)
                 | Refusal::NoSimulatedTracer(_)
                 | Refusal::NotSimulated(_)
+                | Refusal::NeedsProcesses(_)
                 | Refusal::OptionNeeds(..)
         )
     }
@@ -158,9 +165,24 @@ impl Refusal {
                     formatted.as_str(),
                 )
             }
-            Refusal::NoTls(store) => (
-                format!("an external cluster of {store} cannot be tested with `tls`"),
-                NAME_THE_STORE,
+            Refusal::UrlWith(what) => (
+                format!("a URL cannot be combined with {what}"),
+                "leave one of them out",
+            ),
+            Refusal::NoConsent => (
+                "this writes to a running cluster, and all its users would feel the faults".to_owned(),
+                "if its owner agrees, add --allow-faults",
+            ),
+            Refusal::NoProgram(name) => (
+                format!("there is no program `{name}` for a command"),
+                "install it, or give its path from the working directory; no shell splits a command at its blanks",
+            ),
+            Refusal::NeedsProcesses(need) => (
+                not_here(
+                    &need.subject,
+                    &format!("the simulator cannot {}", need.capability),
+                ),
+                USE_PROCESSES,
             ),
             Refusal::OptionNeeds(option, Engine::Sim) => (
                 format!("{option} is not possible with --engine process, which records every run"),
@@ -201,7 +223,6 @@ impl Refusal {
 const USE_PROCESSES: &str = "run it with --engine process";
 const RUN_HERE: &str = "run it without --on";
 const LEAVE_OUT: &str = "leave it out";
-const NAME_THE_STORE: &str = "name the store that runs there with --target";
 
 fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
     match (need.capability, need.capability.feature()) {
@@ -273,7 +294,7 @@ fn no_proxies(store: &Store, unavailable: Option<&Unavailable>) -> (String, Stri
 
 fn site_lacks(site: Site, need: &Need) -> (String, &'static str) {
     let (why, advice) = match (site, need.capability) {
-        (Site::External(_), Capability::Settings) => {
+        (Site::External(_) | Site::Url, Capability::Settings) => {
             return (
                 no_effect(&"`with`"),
                 "leave out all settings but those of the client",
@@ -282,6 +303,10 @@ fn site_lacks(site: Site, need: &Need) -> (String, &'static str) {
         (Site::External(control), capability) => (
             format!("in this external cluster, a run cannot {capability}"),
             external_advice(control, capability),
+        ),
+        (Site::Url, capability) => (
+            format!("with only a URL, a run cannot {capability}"),
+            "write a `command` that does it, or name the hosts with --on; see chaos/docs/drills.md",
         ),
         (_, capability) => (format!("on other hosts, a run cannot {capability}"), RUN_HERE),
     };
@@ -298,7 +323,7 @@ fn external_advice(control: Control, missing: Capability) -> &'static str {
              the file given with --on, so that a cluster is started for the test"
         }
         Control::Pod if Control::Restart.offers(missing) => {
-            "from another container of its pod, a node can neither be suspended nor ended: leave out `running` in the file given \
+            "from another container of its pod, a node can neither be suspended nor ended: delete the pod with a `command`, or leave out `running` in the file given \
              with --on, so that a cluster is started for the test"
         }
         _ => "leave out `running` in the file given with --on, so that a cluster is started for the test",

@@ -13,6 +13,8 @@ pub(crate) enum Site {
     OtherHosts,
     /// An external cluster, which has to survive the run.
     External(Control),
+    /// An external cluster of which only the addresses for clients are known.
+    Url,
 }
 
 /// What an agent can do to the process of a node in an external cluster.
@@ -26,6 +28,17 @@ pub(crate) enum Control {
     Container,
     /// The agent cannot signal the node, because it shares only the network of a pod.
     Pod,
+}
+
+impl super::Scenario {
+    /// Where the nodes of this scenario are, in this place.
+    pub(in crate::scenario) fn site(&self, place: Option<&Inventory>) -> Site {
+        if self.is_drill() {
+            Site::Url
+        } else {
+            Site::of(place)
+        }
+    }
 }
 
 impl Site {
@@ -57,7 +70,11 @@ impl Site {
             },
             // Only TCP is redirected.
             Site::External(_) if capability == Capability::PeerLinks => store.udp_ports().is_empty(),
+            Site::External(_) if capability == Capability::Transfers => {
+                store.info().installation().takes_transfers
+            }
             Site::External(control) => control.offers(capability),
+            Site::Url => needs_only_clients(capability),
         }
     }
 }
@@ -65,15 +82,19 @@ impl Site {
 impl Control {
     pub(super) fn offers(self, capability: Capability) -> bool {
         match capability {
-            Capability::ClientLinks
-            | Capability::PeerLinks
-            | Capability::Leader
-            | Capability::Watches
-            | Capability::Scans
-            | Capability::Sessions => true,
+            Capability::ClientLinks | Capability::PeerLinks => true,
             Capability::Pause => self != Control::Pod,
             Capability::Kill | Capability::Stop | Capability::Restart => self == Control::Restart,
-            _ => false,
+            _ => needs_only_clients(capability),
         }
     }
+}
+
+/// Whether a capability needs neither an agent nor a proxy.
+fn needs_only_clients(capability: Capability) -> bool {
+    use Capability::{Commands, Leader, Scans, Sessions, Watches, Workloads};
+    matches!(
+        capability,
+        Leader | Watches | Scans | Sessions | Workloads | Commands
+    )
 }

@@ -108,7 +108,11 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
     }
     let error_of = |settings: &_| {
         let error = store.settings_error(settings);
-        error.or_else(|| store.size_error(settings, nodes.value))
+        error.or_else(|| {
+            store
+                .size_error(settings, nodes.value)
+                .filter(|_| !scenario.is_drill())
+        })
     };
     if let Some(message) = error_of(&settings) {
         // Without the setting that is to blame, the error is gone or another one.

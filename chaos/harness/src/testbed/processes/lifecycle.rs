@@ -10,6 +10,7 @@ use super::{HostMonitor, Processes, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterConfig, OnPrepared, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
+use crate::scenario::Access;
 use crate::store::QuotaGauge;
 use crate::store::Settings;
 use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};
@@ -38,6 +39,15 @@ impl Processes {
             cluster.shutdown().await;
         }
         Ok(started.map(|cluster| Processes::new(cluster, interrupt.clone())))
+    }
+
+    /// A testbed for the cluster at a URL.
+    pub(crate) fn at_url(
+        spec: &ClusterConfig,
+        access: Access,
+        interrupt: watch::Receiver<bool>,
+    ) -> Result<Processes> {
+        Ok(Processes::new(Cluster::at_url(spec, access)?, interrupt))
     }
 
     /// The cluster, with its nodes and links.
@@ -162,7 +172,7 @@ impl Processes {
         self.links.clear();
         self.check_for_crashes();
         let nodes = self.cluster.nodes().iter();
-        let down = nodes.filter(|node| node.pid().is_none() && !self.is_held);
+        let down = nodes.filter(|node| node.pid().is_none() && !self.is_held && !self.cluster.is_at_url());
         self.errors.down_at_end = down.map(|node| node.name().to_owned()).collect();
         if self.is_held {
             self.cluster.kill_all().await;

@@ -23,6 +23,7 @@ mod relocation;
 mod removal;
 mod requests;
 mod traced;
+mod user_commands;
 
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
@@ -37,7 +38,8 @@ use tokio::time::{Instant, sleep_until};
 use tracer::Model;
 
 use super::{
-    Awaited, DiskTrouble, Injection, LinkFault, Occurrence, Proof, Reached, Result, RunErrors, Testbed,
+    Awaited, CommandCall, DiskTrouble, Injection, LinkFault, Occurrence, Proof, Reached, Result, RunErrors,
+    Testbed,
 };
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
@@ -53,6 +55,7 @@ use proofs::{Ending, Proofs, record};
 use removal::Removal;
 use requests::Requester;
 use traced::Traced;
+use user_commands::NamedNodes;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -89,6 +92,7 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     joining_nodes: BTreeMap<usize, JoiningNode>,
     removals: BTreeMap<usize, Removal>,
     links: BTreeMap<usize, ActiveLinkFault>,
+    user_commands: BTreeMap<usize, NamedNodes>,
 }
 
 impl Processes {
@@ -132,6 +136,7 @@ impl Processes<()> {
             restored: BTreeMap::new(),
             traced: Traced::default(),
             links: BTreeMap::new(),
+            user_commands: BTreeMap::new(),
         }
     }
 }
@@ -161,6 +166,7 @@ impl<C> Processes<C> {
             restored: self.restored,
             traced: self.traced,
             links: self.links,
+            user_commands: self.user_commands,
         }
     }
 }
@@ -307,7 +313,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     fn running(&self) -> Vec<bool> {
         let nodes = self.cluster.nodes().iter().enumerate();
         nodes
-            .map(|(node, process)| process.runs() && self.proofs.ending(node).is_none())
+            .map(|(node, process)| {
+                self.cluster.is_at_url() || (process.runs() && self.proofs.ending(node).is_none())
+            })
             .collect()
     }
 
@@ -489,6 +497,19 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
         self.restore_links(fault, injection).await
+    }
+
+    async fn run_command(
+        &mut self,
+        call: CommandCall<'_>,
+        within: Duration,
+        injection: &mut Injection<'_>,
+    ) -> Result {
+        self.run_and_prove(call, within, injection).await
+    }
+
+    async fn undo_command(&mut self, call: CommandCall<'_>, injection: &mut Injection<'_>) -> Result {
+        self.run_healing(call, injection).await
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {

@@ -31,7 +31,7 @@ impl Operator {
         cluster.kind().operators()?;
         Some(Operator {
             kind: Arc::clone(cluster.kind()),
-            plan: cluster.shared_plan().clone(),
+            plan: cluster.plan_for_operators(),
             monitor: monitor.clone(),
         })
     }

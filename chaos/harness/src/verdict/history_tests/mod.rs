@@ -175,7 +175,12 @@ impl Story {
         let context = CheckContext {
             guarantees,
             demands,
-            timeline: &Timeline::new(events, guarantees, demands, false),
+            timeline: &Timeline::new(
+                events,
+                guarantees,
+                demands,
+                crate::analysis::timeline::Layout::Replicas,
+            ),
         };
         let options = Options {
             final_reads_from: Some(FINAL_READS * MILLISECOND),

@@ -450,7 +450,12 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
         let context = CheckContext {
             guarantees,
             demands,
-            timeline: &Timeline::new(events, guarantees, demands, false),
+            timeline: &Timeline::new(
+                events,
+                guarantees,
+                demands,
+                crate::analysis::timeline::Layout::Replicas,
+            ),
         };
         let (scenario, record, writes) = (&scenario, &record, &Default::default());
         let checks = crate::verdict::nodes::invariant_checks(crate::verdict::Run {

@@ -28,12 +28,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<TimedCheck> {
         return endless_wait(facts);
     } else if !facts.timeline.replicas.iter().all(has_index) {
         Some("not every node reports an index")
-    } else if !facts
-        .scenario
-        .cluster
-        .target
-        .assumes(Assumption::ComparableIndexes)
-    {
+    } else if !facts.scenario.assumes(Assumption::ComparableIndexes) {
         Some("the store file does not have `assume: [comparable-indexes]`")
     } else {
         None

@@ -46,6 +46,7 @@ pub(super) fn start(locks: &Locks, mut launch: Launch<'_, LockOperation>) {
             later: Vec::new(),
             log: launch.log.clone(),
             clock: launch.start.clock,
+            keys: launch.start.keys.clone(),
         };
         launch.spawn(client.compete(locks.clone(), launch.rng(number)));
     }
@@ -93,6 +94,7 @@ struct Client {
     /// The requests of one owner are in their order.
     later: Vec<Later>,
     log: Log<LockOperation>,
+    keys: crate::workloads::KeyRegistry,
     clock: RunClock,
 }
 
@@ -104,7 +106,10 @@ impl Client {
             if rng.random_bool(ROAMING) {
                 self.nodes.move_at_random(&mut rng);
             }
-            let name = format!("whitewater-lock-{}", rng.random_range(0..locks.names.value));
+            let name = self.keys.name(format!(
+                "whitewater-lock-{}",
+                rng.random_range(0..locks.names.value)
+            ));
             let owner = format!("c{}-{attempt}", self.number);
             let LockOutcome::Granted { ttl, .. } = self.attempt(Verb::Acquire, &name, &owner).await else {
                 continue;

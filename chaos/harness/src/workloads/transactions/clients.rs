@@ -41,7 +41,7 @@ pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>
         security: start.service.client_security(),
     };
     let shared = Arc::new(Mutex::new(Shared {
-        generator: Generator::new(workload, start.seed),
+        generator: Generator::new(workload, start.seed, start.keys.clone()),
         processes: u64::from(clients) + 1,
     }));
     let connect = |endpoint: &str| {

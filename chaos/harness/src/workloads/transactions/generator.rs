@@ -6,6 +6,7 @@ use rand_chacha::rand_core::SeedableRng;
 use record::transaction::Step;
 
 use super::Transactions;
+use crate::workloads::KeyRegistry;
 
 /// After so many appends, a new key takes the place of a key. Otherwise its reads would grow without end.
 const APPENDS_PER_KEY: u32 = 32;
@@ -16,16 +17,18 @@ pub(super) struct Generator {
     /// The number of each key in use, and of its appends so far.
     in_use: Vec<(u64, u32)>,
     keys: u64,
+    names: KeyRegistry,
 }
 
 impl Generator {
-    pub(super) fn new(workload: &Transactions, seed: u64) -> Generator {
+    pub(super) fn new(workload: &Transactions, seed: u64, names: KeyRegistry) -> Generator {
         let keys = u64::from(workload.keys.value);
         Generator {
             rng: ChaCha8Rng::seed_from_u64(seed),
             steps_max: workload.steps.value,
             in_use: (0..keys).map(|key| (key, 0)).collect(),
             keys,
+            names,
         }
     }
 
@@ -37,7 +40,7 @@ impl Generator {
 
     /// A read of each key that was ever in use.
     pub(super) fn final_reads(&self) -> Vec<Step> {
-        (0..self.keys).map(read).collect()
+        (0..self.keys).map(|key| read(name(&self.names, key))).collect()
     }
 
     fn step(&mut self) -> Step {
@@ -45,7 +48,7 @@ impl Generator {
         let [one, other] = [(); 2].map(|()| self.rng.random_range(0..self.in_use.len()));
         let (key, appends) = &mut self.in_use[one.min(other)];
         if self.rng.random() {
-            return read(*key);
+            return read(name(&self.names, *key));
         }
         if *appends == APPENDS_PER_KEY {
             (*key, *appends) = (self.keys, 0);
@@ -53,7 +56,7 @@ impl Generator {
         }
         *appends += 1;
         Step::Append {
-            key: name(*key),
+            key: name(&self.names, *key),
             element: appends.to_string(),
         }
     }
@@ -67,15 +70,12 @@ pub(super) fn final_append(key: &str, attempt: u32) -> Step {
     }
 }
 
-fn read(key: u64) -> Step {
-    Step::Read {
-        key: name(key),
-        list: None,
-    }
+fn read(key: String) -> Step {
+    Step::Read { key, list: None }
 }
 
-fn name(key: u64) -> String {
-    format!("t{key}")
+fn name(names: &KeyRegistry, key: u64) -> String {
+    names.name(format!("t{key}"))
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn each_element_is_appended_once_to_a_short_list_that_is_read_at_the_end() {
-        let mut generator = Generator::new(&Transactions::default(), testkit::seed());
+        let mut generator = Generator::new(&Transactions::default(), testkit::seed(), KeyRegistry::default());
         let mut lists = BTreeMap::<String, BTreeSet<String>>::new();
         for step in (0..2000).flat_map(|_| generator.next()) {
             if let Step::Append { key, element } = step {

@@ -78,6 +78,11 @@ impl PlaceKind for Ssh {
             if name.is_empty() || name.starts_with('-') {
                 let note = "arguments for `ssh` belong into `options`";
                 problems.push(problem(format!("`{name}` is not the name of a host")).note(note));
+            } else if name.contains('$') {
+                problems.push(
+                    problem(format!("nothing replaces the variable in `{name}`"))
+                        .note("write the name of the host, as in ~/.ssh/config"),
+                );
             } else if !names.insert(name) {
                 let note = "each agent needs a host of its own";
                 problems.push(problem(format!("`{name}` is given twice")).note(note));

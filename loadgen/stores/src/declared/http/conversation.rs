@@ -62,14 +62,7 @@ pub(super) fn value_in_call(call: &Call, name: &str) -> Option<String> {
 
 /// The value of `{with.NAME}` or `{env.NAME}`.
 pub(super) fn value_of_setting(file: &StoreFile, settings: &Settings, name: &str) -> Option<String> {
-    if let Some(variable) = name.strip_prefix("env.") {
-        return Some(std::env::var(variable).unwrap_or_default());
-    }
-    let name = name.strip_prefix("with.")?;
-    settings
-        .get(name)
-        .or_else(|| file.settings.get(name).map(|default| &default.value))
-        .cloned()
+    hosts::variables::value(name).or_else(|| file.setting(settings, name.strip_prefix("with.")?))
 }
 
 /// An operation that has not ended.

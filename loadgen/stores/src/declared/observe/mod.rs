@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
+use hosts::security::client::{Security, with_token};
 use record::{CheckName, NodeSample, Role};
 use storefile::StoreFile;
 use storefile::model::Operation;
@@ -19,7 +20,7 @@ use super::answer::NodeReport;
 use crate::store::terms::ObservedTerm;
 use crate::store::{Answer, Observer};
 use crate::target::{NodeConnection, Plan, Target};
-use crate::wire::{Options, Security};
+use crate::wire::Options;
 
 /// The time limit for a node's response. The monitor gives up earlier.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,6 +69,7 @@ impl Observation {
         plan: &Plan,
         client: &Arc<dyn Target>,
         nodes: &[(String, String)],
+        security: &Security,
     ) -> Vec<Box<dyn Observer>> {
         let options = Options {
             connect_timeout: RESPONSE_TIMEOUT,
@@ -78,7 +80,12 @@ impl Observation {
             Box::new(NodeObserver {
                 file: launcher.file,
                 client: Arc::clone(client),
-                connection: NodeConnection::new(client, address, options.clone(), Security::default()),
+                connection: NodeConnection::new(
+                    client,
+                    address,
+                    options.clone(),
+                    with_token(security, &|token| client.credential(token)),
+                ),
                 command: LeaderCommand::of(launcher, plan, node),
                 observation: self.clone(),
             })

@@ -5,18 +5,21 @@ use super::session::Session;
 use crate::store::connect::DirectConnection;
 use crate::store::{Attempt, Ping, Settings};
 use crate::target::sql;
+use crate::wire::Security;
 
 pub(crate) struct Connection(DirectConnection<Session>);
 
 impl Connection {
-    pub(crate) async fn open(address: &str) -> Result<Connection, String> {
-        Connection::log_in(address, None).await
-    }
-
-    /// Connects with a password, or `user:password`.
-    pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
-        let session = Session::for_queries(sql::Login::new(credential, &Settings::new(), default_login()));
-        Ok(Connection(DirectConnection::open(address, session).await?))
+    /// Connects and logs in.
+    pub(crate) async fn open(address: &str, security: &Security) -> Result<Connection, String> {
+        let session = Session::for_queries(sql::Login::new(
+            security.credential(),
+            &Settings::new(),
+            default_login(),
+        ));
+        Ok(Connection(
+            DirectConnection::open(address, security, session).await?,
+        ))
     }
 
     /// Runs a statement, and returns the first column of its row; `None` for NULL. It is an error if a query has no row.

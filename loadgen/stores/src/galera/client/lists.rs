@@ -53,6 +53,11 @@ impl Dialect for Galera {
         )
     }
 
+    fn delete(&self, keys: &[String]) -> String {
+        let keys = Vec::from_iter(keys.iter().map(|key| statement::hex(key)));
+        format!("DELETE FROM {} WHERE k IN ({})", self.lists(), keys.join(", "))
+    }
+
     fn read(&self, key: &str) -> String {
         statement::read(&self.lists(), key)
     }

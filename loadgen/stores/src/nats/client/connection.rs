@@ -6,14 +6,14 @@ use serde_json::json;
 use super::message::Message;
 use crate::store::connect::{DirectConnection, failed};
 use crate::store::{Attempt, Ping};
-use crate::wire::{Codec, Received, Request};
+use crate::wire::{Codec, Received, Request, Security};
 
 pub(crate) struct Connection(DirectConnection<Pings>);
 
 impl Connection {
     pub(crate) async fn open(address: &str) -> Result<Connection, String> {
         Ok(Connection(
-            DirectConnection::open(address, Pings::default()).await?,
+            DirectConnection::open(address, &Security::default(), Pings::default()).await?,
         ))
     }
 }

@@ -5,18 +5,15 @@ use super::session::Session;
 use crate::store::Settings;
 use crate::store::connect::DirectConnection;
 use crate::target::sql;
+use crate::wire::Security;
 
 /// The prefix of the server's own settings in a scenario.
 const SERVER_PREFIX: &str = "postgresql.";
 
 /// The server's values of the settings `names`, which are spelled as in a scenario.
-pub(crate) async fn settings(
-    address: &str,
-    credential: Option<&str>,
-    names: &[&str],
-) -> Result<Settings, String> {
-    let login = sql::Login::new(credential, &Settings::new(), default_login());
-    let mut connection = DirectConnection::open(address, Session::new(login)).await?;
+pub(crate) async fn settings(address: &str, security: &Security, names: &[&str]) -> Result<Settings, String> {
+    let login = sql::Login::new(security.credential(), &Settings::new(), default_login());
+    let mut connection = DirectConnection::open(address, security, Session::new(login)).await?;
     let mut settings = Settings::new();
     for name in names {
         let own = name.trim_start_matches(SERVER_PREFIX);

@@ -36,6 +36,11 @@ impl Dialect for Postgres {
         )
     }
 
+    fn delete(&self, keys: &[String]) -> String {
+        let keys = Vec::from_iter(keys.iter().map(|key| bytes(key)));
+        format!("DELETE FROM {LISTS} WHERE k IN ({})", keys.join(", "))
+    }
+
     fn read(&self, key: &str) -> String {
         format!("SELECT (SELECT v FROM {LISTS} WHERE k = {})", bytes(key))
     }

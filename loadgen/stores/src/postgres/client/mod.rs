@@ -95,8 +95,11 @@ impl Target for Postgres {
         address: &str,
         options: &TransactionOptions,
     ) -> Option<Box<dyn TransactionClient>> {
-        let credential = options.security.credential();
-        Some(Box::new(Transactions::new(self.clone(), address, credential)))
+        Some(Box::new(Transactions::new(
+            self.clone(),
+            address,
+            &options.security,
+        )))
     }
 
     fn asks_for_tls(&self) -> bool {

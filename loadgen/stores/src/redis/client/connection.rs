@@ -3,18 +3,15 @@
 use super::resp::{Resp, Value};
 use crate::store::connect::{DirectConnection, failed};
 use crate::store::{Attempt, Ping};
+use crate::wire::Security;
 
 pub(crate) struct Connection(DirectConnection<Resp>);
 
 impl Connection {
-    pub(crate) async fn open(address: &str) -> Result<Connection, String> {
-        Connection::log_in(address, None).await
-    }
-
-    /// Connects with a password, or `user:password`.
-    pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
+    /// Connects and logs in.
+    pub(crate) async fn open(address: &str, security: &Security) -> Result<Connection, String> {
         Ok(Connection(
-            DirectConnection::open(address, Resp::new(credential, None)).await?,
+            DirectConnection::open(address, security, Resp::new(security.credential(), None)).await?,
         ))
     }
 
@@ -55,7 +52,9 @@ mod tests {
             ("DEBUG", "-ERR not allowed\r\n"),
             ("DBSIZE", ":7\r\n"),
         ];
-        let mut connection = Connection::open(&scripted_server(script).await).await.unwrap();
+        let mut connection = Connection::open(&scripted_server(script).await, &Security::default())
+            .await
+            .unwrap();
         assert_eq!(connection.ping(0).await, Ok(()));
         assert_eq!(
             connection.ask(&["DEBUG"], |_| ()).await.unwrap_err(),

@@ -17,6 +17,7 @@ use crate::target::ClusterView;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// In `primary`, until a Sentinel has answered.
 const UNKNOWN: usize = usize::MAX;
+use crate::wire::Security;
 
 /// A host and a port.
 type Address = [String; 2];
@@ -81,7 +82,7 @@ impl Discovery {
         }
         for (number, node) in self.nodes.iter().enumerate() {
             let own = async {
-                let mut connection = Connection::open(&node.server).await.ok()?;
+                let mut connection = Connection::open(&node.server, &Security::default()).await.ok()?;
                 let mut own = connection
                     .ask(&["CONFIG", "GET", "replica-announce-*"], fields)
                     .await
@@ -120,7 +121,7 @@ async fn poll(discovery: Weak<Discovery>, sentinel: String) {
 async fn configuration(sentinel: &str, kept: &mut Option<Connection>) -> Option<(usize, Address)> {
     let mut connection = match kept.take() {
         Some(connection) => connection,
-        None => Connection::open(sentinel).await.ok()?,
+        None => Connection::open(sentinel, &Security::default()).await.ok()?,
     };
     let mut known = connection
         .ask(&["SENTINEL", "MASTER", CLUSTER], fields)

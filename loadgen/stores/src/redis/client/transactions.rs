@@ -53,7 +53,12 @@ impl Transactions {
             Some(connection) => connection,
             None => {
                 let resp = Resp::new(self.options.security.credential(), self.redis.wait);
-                DirectConnection::open(&self.address, resp.in_database(self.redis.db)).await?
+                DirectConnection::open(
+                    &self.address,
+                    &self.options.security,
+                    resp.in_database(self.redis.db),
+                )
+                .await?
             }
         };
         let mut commands = vec![vec!["MULTI"], ON_PRIMARY.to_vec()];

@@ -12,7 +12,7 @@ use crate::store::connect::{DirectConnection, DirectError};
 use crate::store::settings::unquoted;
 use crate::target::transactions::{decode_list, encode_element};
 use crate::target::{BoxFuture, Lists, Malformed, Target, TransactionClient, TransactionError, value_text};
-use crate::wire::Codec;
+use crate::wire::{Codec, Security};
 
 /// The setting for the isolation level of transactions.
 pub(crate) const ISOLATION: &str = "isolation";
@@ -82,6 +82,9 @@ pub(crate) trait Dialect: Target {
     /// Returns one row, with `NULL` if the key is absent.
     fn read(&self, key: &str) -> String;
 
+    /// Deletes the lists with these keys.
+    fn delete(&self, keys: &[String]) -> String;
+
     /// If a commit with this error may have succeeded at other nodes: a read that would show it.
     fn confirming_read(&self, _error_code: &str, _key: &str) -> Option<String> {
         None
@@ -94,7 +97,7 @@ pub(crate) const ROLLBACK: &str = "ROLLBACK";
 pub(crate) struct Transactions<D: Dialect> {
     dialect: D,
     address: String,
-    credential: Option<String>,
+    security: Security,
     /// A connection without an open transaction.
     idle: Option<DirectConnection<D::Session>>,
 }
@@ -112,7 +115,7 @@ impl<D: Dialect> TransactionClient for Transactions<D> {
                     dialect: &self.dialect,
                     connection,
                 },
-                None => Open::connect(&self.dialect, &self.address, self.credential.as_deref())
+                None => Open::connect(&self.dialect, &self.address, &self.security)
                     .await
                     .map_err(|error| TransactionError::Failed(error.to_string()))?,
             };
@@ -140,14 +143,25 @@ impl<D: Dialect> TransactionClient for Transactions<D> {
             result.map_err(|error| TransactionError::of_direct(error, &self.dialect))
         })
     }
+
+    fn delete_lists<'a>(&'a mut self, keys: &'a [String]) -> Option<BoxFuture<'a, Result<(), String>>> {
+        Some(Box::pin(async move {
+            let mut open = Open::connect(&self.dialect, &self.address, &self.security).await?;
+            let deleted = open.ask(&self.dialect.delete(keys)).await;
+            if code_of(&deleted).is_some_and(|code| MISSING.contains(&code)) {
+                return Ok(());
+            }
+            Ok(deleted.map(drop)?)
+        }))
+    }
 }
 
 impl<D: Dialect> Transactions<D> {
-    pub(crate) fn new(dialect: D, address: &str, credential: Option<&str>) -> Transactions<D> {
+    pub(crate) fn new(dialect: D, address: &str, security: &Security) -> Transactions<D> {
         Transactions {
             dialect,
             address: address.to_owned(),
-            credential: credential.map(str::to_owned),
+            security: security.clone(),
             idle: None,
         }
     }
@@ -168,12 +182,9 @@ struct Open<'a, D: Dialect> {
 }
 
 impl<'a, D: Dialect> Open<'a, D> {
-    async fn connect(
-        dialect: &'a D,
-        address: &str,
-        credential: Option<&str>,
-    ) -> Result<Open<'a, D>, DirectError> {
-        let connection = DirectConnection::open(address, dialect.session(credential)).await?;
+    async fn connect(dialect: &'a D, address: &str, security: &Security) -> Result<Open<'a, D>, DirectError> {
+        let connection =
+            DirectConnection::open(address, security, dialect.session(security.credential())).await?;
         let mut open = Open { dialect, connection };
         if let Some(sql) = dialect.prepare() {
             open.ask(&sql).await?;

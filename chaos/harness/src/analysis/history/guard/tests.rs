@@ -118,7 +118,12 @@ impl Script {
         let context = CheckContext {
             guarantees,
             demands,
-            timeline: &Timeline::new(events, guarantees, demands, false),
+            timeline: &Timeline::new(
+                events,
+                guarantees,
+                demands,
+                crate::analysis::timeline::Layout::Replicas,
+            ),
         };
         let history = History::new(&self.events).unwrap();
         judge_guarded(&history, options, context, &adapter).judged

@@ -409,6 +409,7 @@ mod tests {
                 name: "n1-n2".to_owned(),
                 address: ([127, 0, 0, 1], 0).into(),
                 protocol: Protocol::KeyValue,
+                security: stores::wire::Security::default(),
                 round_trip,
                 is_forwarded: round_trip.is_some(),
                 endpoints: Vec::new(),

@@ -24,6 +24,8 @@ pub(super) struct ProbedLink {
     pub(super) name: String,
     pub(super) address: SocketAddr,
     pub(super) protocol: Protocol,
+    /// The TLS and the login of the clients.
+    pub(super) security: stores::wire::Security,
     /// The time for a request to the farthest host at the link's ends, if the nodes run on other hosts.
     pub(super) round_trip: Option<Duration>,
     /// Whether the proxy is on another host. An agent forwards the connections: they are accepted here, and reset a
@@ -63,6 +65,7 @@ impl ProbedLink {
             name: link.name.clone(),
             address: link.address,
             protocol: cluster.protocol(link)?,
+            security: stores::store::as_client(cluster.security()),
             round_trip: cluster.round_trip(link),
             is_forwarded: cluster.has_distant_proxy(link),
             endpoints: endpoints
@@ -105,7 +108,8 @@ impl ProbedLink {
     /// Measures a request on a connection that is already open.
     async fn request(&self, bytes: usize) -> ProbeResult {
         let asked = async {
-            let mut connection = ProbeConnection::open(self.protocol, &self.address.to_string()).await?;
+            let mut connection =
+                ProbeConnection::open(self.protocol, &self.address.to_string(), &self.security).await?;
             let start = Instant::now();
             connection.request(bytes).await?;
             Ok(start.elapsed())
@@ -174,6 +178,7 @@ mod tests {
             name: "n1-n2".to_owned(),
             address: listener.local_addr().unwrap(),
             protocol: Protocol::KeyValue,
+            security: stores::wire::Security::default(),
             round_trip: Some(round_trip),
             is_forwarded: true,
             endpoints: Vec::new(),

@@ -29,7 +29,7 @@ pub enum Encoding {
 }
 
 /// Each encoding with its suffix.
-pub(crate) const ENCODINGS: [(&str, Encoding); 6] = [
+pub const ENCODINGS: [(&str, Encoding); 6] = [
     (".base64", Encoding::Base64),
     (".hex", Encoding::Hex),
     (".url", Encoding::Url),

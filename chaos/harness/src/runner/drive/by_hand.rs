@@ -1,0 +1,76 @@
+//! A drill whose faults somebody makes by hand. The run takes them from what the cluster shows, and the user ends it.
+
+use std::time::Duration;
+
+use record::{FaultWindow, Recovery};
+use tokio::sync::watch;
+
+use super::{Driver, Run, RunEvent};
+use crate::fault::{Fault, PlannedFault};
+use crate::monitor::Disturbance;
+use crate::syntax::{Span, Target, to_nanos};
+use crate::testbed::{Processes, Testbed, evidence_of};
+use crate::verdict::RunRecord;
+
+/// In such a drill, an interrupt only ends the load, and the final reads follow. Returns what turns true then.
+pub(super) fn take_stop(run: &mut Run<'_>) -> watch::Receiver<bool> {
+    let (_, never) = watch::channel(false);
+    if !run.scenario.is_manual_drill() {
+        return never;
+    }
+    let what = format!(
+        "make your faults once the load runs; Ctrl-C ends it before its {}, and has it judged",
+        run.scenario.duration.value
+    );
+    (run.on_event)(RunEvent::Host { what });
+    std::mem::replace(&mut run.interrupt, never)
+}
+
+impl Driver<'_> {
+    /// Adds a fault to the record for each disturbance of the load.
+    pub(super) fn record_faults_by_hand(&self, testbed: &mut Processes, record: &mut RunRecord) {
+        if !self.run.scenario.is_manual_drill() {
+            return;
+        }
+        let timeout = to_nanos(self.run.scenario.workload.timeout.0);
+        for (number, Disturbance { period, signs }) in
+            self.monitor.signs().disturbances().into_iter().enumerate()
+        {
+            // An operation fails up to a timeout after the fault.
+            let from = period.from.saturating_sub(timeout).max(record.load.started);
+            let is_over = period.until + timeout < record.load.ended;
+            let kind = Fault::by_hand();
+            record.evidence_counts.push(signs.len());
+            record.windows.push(FaultWindow {
+                kind: kind.name().to_owned(),
+                label: format!(
+                    "{} at {}",
+                    kind.describe(""),
+                    Span(Duration::from_secs(Duration::from_nanos(period.from).as_secs()))
+                ),
+                targets: self.service.names(),
+                injecting: from,
+                injected: Some(from),
+                healing: is_over.then_some(period.until),
+                healed: is_over.then_some(period.until),
+                evidence: signs.into_iter().map(|sign| evidence_of(true, sign)).collect(),
+                recovery: Recovery::default(),
+            });
+            record.plan.push(PlannedFault {
+                at: Duration::from_nanos(from),
+                length: Duration::from_nanos(period.until - from),
+                when: None,
+                until: None,
+                kind,
+                target: Target::All,
+                fault: number,
+                repetition: 0,
+            });
+        }
+        if record.windows.is_empty() {
+            let note =
+                "no fault was seen: the leader stayed, every node kept answering, and no operation failed";
+            testbed.errors().notes.push(note.to_owned());
+        }
+    }
+}
