@@ -7,7 +7,7 @@ use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome
 use reports::internal::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
-use crate::scenario::{Included, OF_WORKLOADS, Scenario, ScenarioError};
+use crate::scenario::{Included, OF_WORKLOADS, Scenario, ScenarioError, UPGRADE};
 
 /// A problem that has not shown in so many runs is not as expected.
 const TRIES_MAX: u64 = 3;
@@ -204,6 +204,7 @@ pub(crate) fn scenarios() -> impl Iterator<Item = &'static Included> {
         .map(|entry| &entry.included)
         .chain(RARE)
         .chain(OF_WORKLOADS)
+        .chain([&UPGRADE])
 }
 
 /// A run of an entry.

@@ -95,7 +95,7 @@ macro_rules! kinds {
                 every: Option<Spanned<Span>>,
                 times: Option<Spanned<u32>>,
                 when: Option<Spanned<Condition>>,
-            } [$($($later)*)?]
+            } [of $($($later)*)?]
         })*
 
         /// One entry in a scenario's list of faults.
@@ -177,9 +177,9 @@ kinds! {
     /// Adds a new node as a voter, and removes it after `for`.
     Membership [] [length until] {}
     /// Kills the process (SIGKILL), and restarts it on the same data after `for`.
-    Kill [target] [length until] {}
+    Kill [target] [length until] {} [settings programs release]
     /// Stops the process gracefully (SIGTERM), and restarts it on the same data after `for`.
-    Stop [target] [length until] {}
+    Stop [target] [length until] {} [settings programs release]
     /// Suspends the process (SIGSTOP), and resumes it (SIGCONT) after `for`.
     Pause [target] [length until] {}
     /// Cuts the target's power: the process ends and unsynced writes are lost. It is restarted after `for`.
@@ -216,7 +216,7 @@ kinds! {
 
 kind! {
     /// Restarts all nodes in order: each is stopped gracefully and started again after `for`; the next one follows after `between`.
-    RollingRestart { at: Spanned<Span>, length: Spanned<Span>, between: Spanned<Span>, } []
+    RollingRestart { at: Spanned<Span>, length: Spanned<Span>, between: Spanned<Span>, } [settings programs release]
 }
 
 syntax_of_working_type!(Fault, RandomKind);

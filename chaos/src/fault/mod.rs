@@ -98,6 +98,7 @@ impl PlannedFault {
 
     fn to_working(&self) -> harness::fault::PlannedFault {
         harness::fault::PlannedFault {
+            of: None,
             kind: self.action.to_working().kind,
             at: self.at,
             length: self.length,

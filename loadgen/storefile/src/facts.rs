@@ -64,6 +64,9 @@ impl Definition {
 
     /// The smallest size that `nodes` allows from `wanted` on, or else the largest.
     pub fn nearest_size(&self, wanted: u32) -> u32 {
+        if let Some(nodes) = self.kinds.nodes() {
+            return nodes;
+        }
         let sizes = || self.nodes.iter().flat_map(|sizes| &sizes.0).copied();
         sizes()
             .find(|size| *size >= wanted)
@@ -73,6 +76,12 @@ impl Definition {
 
     /// Why the store cannot run with this many nodes.
     pub fn size_error(&self, nodes: u32) -> Option<String> {
+        if let Some(all) = self.kinds.nodes().filter(|all| *all != nodes) {
+            return Some(format!(
+                "{} has {all} nodes (`kinds` in its store file), not {nodes}; leave the number out",
+                *self.name
+            ));
+        }
         let sizes = self.nodes.as_ref().filter(|sizes| !sizes.0.contains(&nodes))?;
         let sizes: Vec<String> = sizes.0.iter().map(u32::to_string).collect();
         Some(format!(
@@ -198,21 +207,12 @@ impl Definition {
 
     /// Whether the nodes or their set-up are given a placeholder whose name is `wanted`, directly or through a list or a choice.
     pub fn uses(&self, wanted: impl Fn(&str) -> bool) -> bool {
-        let node = &self.node;
-        let single = [
-            &node.command,
-            &node.first,
-            &node.join,
-            &node.prepare,
-            &node.after_start,
-        ];
-        let commands = single.into_iter().flatten().chain(&node.commands);
-        let mut texts: Vec<&Text> = commands.flat_map(|command| command.iter()).collect();
+        let mut texts: Vec<&Text> = self.node_commands().flat_map(|command| command.iter()).collect();
         texts.extend(
-            node.env
-                .values()
-                .chain(node.files.values())
-                .chain(&node.directory),
+            self.all_variables()
+                .chain(self.all_files())
+                .map(|(_, text)| text)
+                .chain(&self.node.directory),
         );
         let mut found = Vec::new();
         if let Some(setup) = &self.setup {

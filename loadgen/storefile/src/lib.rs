@@ -7,6 +7,7 @@ mod check;
 mod facts;
 mod file;
 pub mod model;
+mod nodes;
 mod options;
 mod placeholders;
 mod schema;

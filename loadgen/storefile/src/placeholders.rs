@@ -121,6 +121,11 @@ impl Placeholders {
                 .collect();
             return Some(texts.join(list.join.as_deref().unwrap_or(",")));
         }
+        match (name, self.file.kinds.of(node)) {
+            ("kind", Some(kind)) => return Some(kind.name.clone()),
+            ("kind.number", Some(kind)) => return Some((node - kind.members().start + 1).to_string()),
+            _ => {}
+        }
         let (head, rest) = name.split_once('.').unwrap_or((name, ""));
         Some(match (head, rest) {
             ("first", _) => return self.plain_value(0, rest),
@@ -209,7 +214,9 @@ impl Placeholders {
     }
 
     fn members(&self, node: usize, list: &List) -> impl Iterator<Item = usize> {
-        let present = (0..self.nodes.len()).filter(|member| !self.absent.contains(member));
+        let of_kind = list.kind.as_ref().and_then(|name| self.file.kinds.named(name));
+        let all = of_kind.map_or(0..self.nodes.len(), |kind| kind.members());
+        let present = all.filter(|member| !self.absent.contains(member));
         present.filter(move |member| match list.of {
             Members::All => true,
             Members::Others => *member != node,

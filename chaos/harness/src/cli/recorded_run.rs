@@ -238,6 +238,7 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
         // The scenario in the run folder has these, and a store file may have changed since.
         store: plain.store,
         scale: plain.scale,
+        upgrade: plain.upgrade,
         // No run records these. A directory from elsewhere must not choose files to write, or a port to open.
         out: plain.out,
         results: plain.results,

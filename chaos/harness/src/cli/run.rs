@@ -17,7 +17,7 @@ use super::scale_args::ScaleArgs;
 use super::scheduler::Jobs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};
-use super::store_args::{DrillAccessArgs, StoreArgs};
+use super::store_args::{DrillAccessArgs, StoreArgs, UpgradeArgs};
 use super::{drill, sweep, usage_error};
 use crate::runner::{Engine, RunOptions};
 
@@ -53,6 +53,8 @@ pub(super) struct RunArgs {
     #[command(flatten, next_help_heading = "Runs")]
     pub(super) scale: ScaleArgs,
 
+    #[command(flatten, next_help_heading = "Runs")]
+    pub(super) upgrade: UpgradeArgs,
     /// Real processes, or a simulator.
     ///
     /// `process` uses real processes, disks and sockets; `sim` simulates them around the same store, over 100 times
@@ -293,6 +295,7 @@ pub(super) fn options(
         command.extend(["--engine".to_owned(), arguments.engine.to_string()]);
     }
     command.extend(arguments.store.words());
+    command.extend(arguments.upgrade.words());
     command.extend(arguments.access.words());
     command.extend(arguments.access.allow_faults.then(|| "--allow-faults".to_owned()));
     command.extend(arguments.scale.scale().words());

@@ -18,8 +18,8 @@ use super::store_args::DrillAccessArgs;
 use crate::gallery;
 use crate::runner::Engine;
 use crate::scenario::{
-    Demands, INCLUDED, Included, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity, Store,
-    admit_here,
+    Demands, INCLUDED, Included, NewRelease, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity,
+    Store, admit_here,
 };
 
 /// What messages call a scenario that is made from flags.
@@ -53,6 +53,7 @@ pub(super) struct Conditions<'a> {
     /// Settings of the store, by name, which override the settings in the scenarios.
     pub(super) settings: &'a [(String, String)],
     pub(super) scale: Scale,
+    pub(super) upgrade: NewRelease<'a>,
     pub(super) engine: Engine,
     /// Where the nodes run, if not on this machine.
     pub(super) place: Option<&'a Inventory>,
@@ -123,6 +124,7 @@ impl<'a> Conditions<'a> {
             access: arguments.access.clone(),
             settings: &arguments.store.with,
             scale: arguments.scale.scale(),
+            upgrade: arguments.upgrade.release(),
             engine: arguments.engine,
             place,
             is_strict: arguments.strict,
@@ -163,6 +165,7 @@ impl<'a> Conditions<'a> {
             url: self.url,
             settings: self.settings,
             scale: self.scale,
+            upgrade: self.upgrade,
         };
         let scenario = source.load(overrides).map_err(|error| match error.lack() {
             Some(unsupported) if in_folder && (self.store.is_some() || self.url.is_some()) => {

@@ -6,7 +6,7 @@ use clap::Args;
 use edges::secrets::mask_option;
 use hosts::security::client::SecurityFiles;
 
-use crate::scenario::{Store, masked_url, names_nodes};
+use crate::scenario::{NewRelease, Store, masked_url, names_nodes};
 
 /// The flags with which a recorded run gets its secrets again.
 #[derive(Debug, Args)]
@@ -170,5 +170,41 @@ impl DrillAccessArgs {
             .into_iter()
             .filter_map(|(flag, file)| Some([flag.to_owned(), file.as_ref()?.display().to_string()]));
         given.flatten().collect()
+    }
+}
+
+/// The flags that say what `release: new` stands for in a scenario, as in `upgrade`.
+#[derive(Debug, Clone, Default, Args)]
+pub(super) struct UpgradeArgs {
+    /// For the scenario `upgrade`: the directory with the programs of the new release.
+    #[arg(long, value_name = "DIR")]
+    upgrade_to: Option<PathBuf>,
+    /// For the scenario `upgrade`: a setting that nodes get with the new release; may be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, hide_short_help = true)]
+    upgrade_with: Vec<(String, String)>,
+}
+
+impl UpgradeArgs {
+    pub(super) fn release(&self) -> NewRelease<'_> {
+        NewRelease {
+            programs: self.upgrade_to.as_deref(),
+            settings: &self.upgrade_with,
+        }
+    }
+
+    /// The flags as they were given, but without passwords and tokens.
+    pub(super) fn words(&self) -> Vec<String> {
+        let programs = self
+            .upgrade_to
+            .iter()
+            .map(|directory| ("--upgrade-to", directory.display().to_string()));
+        let settings = self
+            .upgrade_with
+            .iter()
+            .map(|(name, value)| ("--upgrade-with", mask_option(&format!("{name}={value}"))));
+        programs
+            .chain(settings)
+            .flat_map(|(flag, value)| [flag.to_owned(), value])
+            .collect()
     }
 }

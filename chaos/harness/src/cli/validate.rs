@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::scale_args::ScaleArgs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
-use super::store_args::StoreArgs;
+use super::store_args::{StoreArgs, UpgradeArgs};
 use super::{print_stdout, usage_error};
 use crate::fault::PlannedFault;
 use crate::fault::episode::NodeSelector;
@@ -39,6 +39,8 @@ pub(super) struct ValidateArgs {
 
     #[command(flatten)]
     scale: ScaleArgs,
+    #[command(flatten)]
+    upgrade: UpgradeArgs,
 
     /// Real processes, or the simulator, as for `chaos run`.
     #[arg(long, value_enum, default_value_t)]
@@ -106,6 +108,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
         engine: arguments.engine,
         store: store.as_ref(),
         url: arguments.store.url(),
+        upgrade: arguments.upgrade.release(),
         settings: &arguments.store.with,
         scale: arguments.scale.scale(),
         place: place.as_ref(),

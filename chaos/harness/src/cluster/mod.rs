@@ -141,6 +141,8 @@ pub struct Cluster {
     /// The name or id in its cluster of each external node, if it reports one.
     identities: Vec<Option<String>>,
     encryption: Encryption,
+    /// The versions with which nodes have come back, in their order.
+    later_versions: Vec<String>,
     /// Set if nothing else is known of the cluster.
     url: Option<crate::scenario::Access>,
     /// Declared after the nodes, so that its alias outlives them.
@@ -230,6 +232,7 @@ impl Cluster {
             identities: Vec::new(),
             encryption: Encryption::default(),
             url: None,
+            later_versions: Vec::new(),
             folder,
         })
     }
@@ -423,6 +426,18 @@ impl Cluster {
         None
     }
 
+    /// Records that a node comes back with this version of the store.
+    pub(crate) fn note_version(&mut self, version: String) {
+        if !self.later_versions.contains(&version) {
+            self.later_versions.push(version);
+        }
+    }
+
+    /// The versions with which nodes have come back.
+    pub(crate) fn later_versions(&self) -> &[String] {
+        &self.later_versions
+    }
+
     /// What the tracers of the nodes watch.
     pub(crate) fn watch(&self) -> Watch {
         self.watch
@@ -494,6 +509,21 @@ impl Cluster {
     /// What clients need for their connections to the nodes.
     pub(crate) fn security(&self) -> &Security {
         &self.encryption.security
+    }
+
+    /// The store file of the nodes, if they have one.
+    fn file(&self) -> Option<&'static storefile::StoreFile> {
+        self.kind.startup().map(|startup| startup.file())
+    }
+
+    /// Whether clients connect to this node.
+    pub(crate) fn takes_clients(&self, node: usize) -> bool {
+        self.is_at_url() || self.file().is_none_or(|file| file.takes_clients(node))
+    }
+
+    /// The name of the kind of a node, if the store has kinds.
+    pub(crate) fn kind_of(&self, node: usize) -> Option<&'static str> {
+        Some(&self.file().filter(|_| !self.is_at_url())?.kinds.of(node)?.name)
     }
 
     /// Whether every node accepts every operation, so that clients should use all of them.

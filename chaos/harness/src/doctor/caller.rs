@@ -59,7 +59,9 @@ impl Caller {
     }
 
     pub(super) fn nodes(&self) -> Vec<usize> {
-        (0..self.endpoints.len()).collect()
+        (0..self.endpoints.len())
+            .filter(|node| self.file.takes_clients(*node))
+            .collect()
     }
 
     pub(super) fn name(&self, node: usize) -> &str {

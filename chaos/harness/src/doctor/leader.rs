@@ -133,6 +133,13 @@ pub(super) async fn check(
                 1
             };
         let (leader, _) = find(session, observers, limit).await?;
+        if !session.caller.file.takes_clients(leader) {
+            tell.passed(format!(
+                "only {} leads; its kind takes no clients",
+                session.caller.name(leader)
+            ));
+            return Ok(());
+        }
         let write = session.write_at(leader).await?;
         if write.is_acknowledged() && session.has_shards() {
             let leaders = session.caller.names(&leaders(&observers.sample().await));

@@ -20,7 +20,12 @@ pub(crate) async fn check_workload(
     timeout: Duration,
     may_race: bool,
 ) -> Result<String, Finding> {
-    let (info, nodes, mut last_error) = (kind.info(), cluster.client_endpoints(), String::new());
+    let all = cluster.client_endpoints().iter().enumerate();
+    let nodes = Vec::from_iter(
+        all.filter(|(node, _)| cluster.takes_clients(*node))
+            .map(|(_, endpoint)| endpoint.clone()),
+    );
+    let (info, mut last_error) = (kind.info(), String::new());
     let finding = |what: String| Finding::new(what).at(file, (info.declared_at)(file));
     for number in 0..TRIALS_MIN.max(nodes.len()) {
         let endpoints = nodes.iter().cycle().skip(number).take(nodes.len());

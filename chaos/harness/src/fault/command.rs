@@ -90,6 +90,7 @@ pub(super) mod listed {
                     within,
                 }),
                 target: None,
+                of: None,
                 timing: Timing {
                     every,
                     times,

@@ -122,6 +122,9 @@ macro_rules! fields {
                 $($(#[$($meta)*])* pub $field: $type,)*
                 $($(#[$($only_meta)*])* pub $only: $only_type,)?
                 $($last)*
+                /// Limits `target` to the nodes of this kind, in a store file with `kinds`.
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                pub of: Option<Spanned<String>>,
                 /// Start time, from the start of the load.
                 pub at: Spanned<Span>,
                 $(
@@ -149,6 +152,7 @@ macro_rules! fields {
                     ListedFault {
                         kind: wrap(super::$name { $($field: self.$field.convert(),)* $($only: self.$only,)? }),
                         target: fields!(@or_none $(Some(self.$target))?),
+                        of: self.of,
                         timing: Timing {
                             at: self.at,
                             length: fields!(@or_none $(Some(self.$length))?),
@@ -167,6 +171,7 @@ macro_rules! fields {
                         $($field: kind.$field.convert(),)*
                         $($only: kind.$only.clone(),)?
                         $($length: entry.timing.length.unwrap_or_default(), $until: entry.timing.until,)?
+                        of: entry.of.clone(),
                         at, every, times, when,
                     }
                 }

@@ -99,9 +99,16 @@ impl Injector {
         plan_index: usize,
         fault: &PlannedFault,
     ) -> Result<String> {
-        let nodes = self
-            .target_picker
-            .pick(fault, &testbed.running(), testbed.monitor());
+        let running = testbed.running();
+        let nodes = match &fault.of {
+            None => self.target_picker.pick(fault, &running, testbed.monitor()),
+            Some(kind) => {
+                let members =
+                    Vec::from_iter((0..running.len()).filter(|node| testbed.kind_of(*node) == Some(kind)));
+                self.target_picker
+                    .pick_among(fault.target, &members, &running, testbed.monitor())
+            }
+        };
         let mut via = None;
         if let Some(target) = fault.via() {
             let monitor = testbed.monitor();
@@ -157,6 +164,7 @@ impl Injector {
             let why = format!("no node matches `{}`; nothing was done", fault.target);
             return Ok(self.give_up(testbed.now(), plan_index, fault, label, why));
         }
+        let label = label.or_else(|| label_with_kinds(testbed, fault, &nodes));
         let window = self.open(plan_index, fault, label, names, injecting);
         nodes.retain(|&node| {
             let Some(obstacle) = self.obstacle(&fault.kind, node, running[node]) else {
@@ -279,7 +287,7 @@ impl Injector {
             overlooked,
             took_effect,
             waited,
-            model,
+            remark,
             ..
         } = injection;
         self.overlooked.extend(overlooked);
@@ -295,14 +303,11 @@ impl Injector {
             Some(Waited::InVain) => window.targets.clear(),
             None => {}
         }
-        // Each finding cites its faults by their labels, and so names their model.
-        if let Some(model) = model
-            .map(|model| format!("{model} model"))
-            .filter(|model| !window.label.contains(model))
-        {
+        // Each finding cites its faults by their labels.
+        if let Some(remark) = remark.filter(|remark| !window.label.contains(remark)) {
             window.label = match window.label.strip_suffix(')') {
-                Some(open) => format!("{open}, {model})"),
-                None => format!("{} ({model})", window.label),
+                Some(open) => format!("{open}, {remark})"),
+                None => format!("{} ({remark})", window.label),
             };
         }
         if took_effect.is_some() && window.injected.is_some() {
@@ -545,12 +550,24 @@ pub(crate) fn condition_never_held(fault: &PlannedFault) -> String {
 /// One line for reports: the fault with its target as resolved.
 fn label(fault: &PlannedFault, names: &[String]) -> String {
     let targets = names.join(" ");
-    let asked = fault.target.to_string();
+    let asked = fault.aim();
     match asked == targets || names.is_empty() {
         true => fault.kind.describe(&asked),
         false if fault.kind.node_effects().adds_member => fault.kind.describe(&targets),
         false => fault.kind.describe(&format!("{asked} {targets}")),
     }
+}
+
+/// Like [`label`], with the kinds of the targets; `None` if the store has no kinds, or the fault names one.
+fn label_with_kinds(testbed: &impl Testbed, fault: &PlannedFault, nodes: &[usize]) -> Option<String> {
+    let mut kinds: Vec<&str> = nodes
+        .iter()
+        .map(|node| testbed.kind_of(*node))
+        .collect::<Option<_>>()?;
+    kinds.dedup();
+    let names = Vec::from_iter(nodes.iter().map(|node| testbed.name(*node)));
+    let is_telling = fault.of.is_none() && fault.target != crate::syntax::Target::All && !kinds.is_empty();
+    is_telling.then(|| format!("{} ({})", label(fault, &names), kinds.join(", ")))
 }
 
 #[cfg(test)]

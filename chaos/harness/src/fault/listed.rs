@@ -16,6 +16,8 @@ pub struct ListedFault {
     pub kind: Fault,
     /// `None` if the kind takes no target.
     pub(crate) target: Option<Spanned<Target>>,
+    /// The kind of nodes to which the target is limited.
+    pub(crate) of: Option<Spanned<String>>,
     pub(crate) timing: Timing,
 }
 
@@ -103,6 +105,7 @@ impl ListedFault {
                     Some(Route::Cut(shape)) if shape.involves_all() => Target::All,
                     _ => part.target.map_or(Target::All, |target| target.value),
                 },
+                of: part.of.map(|kind| kind.value),
                 kind: part.kind,
                 fault: line,
                 repetition,

@@ -28,6 +28,7 @@ mod situations;
 mod target;
 #[cfg(test)]
 pub(crate) mod tests;
+mod upgrade;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,7 @@ pub use runner::FaultStep;
 pub(crate) use runner::{FaultProgress, FaultRunner};
 pub(crate) use situations::capability_for;
 pub(crate) use target::needs_leader;
+pub(crate) use upgrade::{Changes, Release};
 
 faults! {
     random: {

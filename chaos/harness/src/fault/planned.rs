@@ -25,6 +25,9 @@ pub struct PlannedFault {
     pub kind: Fault,
     /// The target; it is resolved at injection.
     pub target: Target,
+    /// The kind of nodes to which the target is limited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of: Option<String>,
     /// The index of the fault in the scenario's list.
     pub fault: usize,
     /// Counts the injections of that fault, from 0.
@@ -35,6 +38,14 @@ impl PlannedFault {
     /// When to heal the fault.
     pub fn end(&self) -> Duration {
         self.at + self.length
+    }
+
+    /// The target as it is written, such as `leader` or `random gateway`.
+    pub(super) fn aim(&self) -> String {
+        self.of.as_ref().map_or_else(
+            || self.target.to_string(),
+            |kind| format!("{} {kind}", self.target),
+        )
     }
 
     /// Whether the nodes of the fault can only be chosen while there is a leader.
@@ -55,7 +66,7 @@ impl PlannedFault {
 
 impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = self.kind.describe(&self.target.to_string());
+        let what = self.kind.describe(&self.aim());
         write!(f, "{what} at {}", Span(self.at))?;
         if !self.length.is_zero() {
             write!(f, " for {}", Span(self.length))?;

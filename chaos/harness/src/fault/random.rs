@@ -221,6 +221,7 @@ impl<'a> FaultProfile<'a> {
         };
         let kind = kind.random(&mut params);
         ListedFault {
+            of: None,
             target: kind.has_target().then_some(params.target),
             timing: Timing::once(Span(at).into(), kind.is_lasting().then(|| Span(length).into())),
             kind,

@@ -12,11 +12,14 @@ use crate::syntax::{Span, Spanned, Target, Time};
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct RollingRestart {
     between: Spanned<Span>,
+    /// The stop of each node.
+    pub(super) each: Stop,
 }
 
 /// Not made by `fields!`, because a rolling restart neither repeats nor waits for a condition.
 pub(super) mod listed {
-    use super::{Fault, ListedFault, Span, Spanned, Timing};
+    use super::{Fault, ListedFault, Span, Spanned, Stop, Timing};
+    use crate::fault::upgrade::{Changes, Release};
 
     /// Restarts all nodes, one after the other.
     #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
@@ -29,6 +32,15 @@ pub(super) mod listed {
         pub length: Spanned<Span>,
         /// Time from one node's start to the next node's stop.
         pub between: Spanned<Span>,
+        /// The node comes back with these settings beside those under `with`, and keeps them. `{}` returns to how it has started.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub settings: Option<Spanned<Changes>>,
+        /// The node comes back with the programs in this directory, such as those of another release.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub programs: Option<Spanned<String>>,
+        /// Instead of these two: `new` for what `--upgrade-to` and `--upgrade-with` name, `old` for a rollback.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub release: Option<Spanned<Release>>,
     }
 
     impl RollingRestart {
@@ -36,14 +48,21 @@ pub(super) mod listed {
             ListedFault {
                 kind: wrap(super::RollingRestart {
                     between: self.between,
+                    each: Stop::new(self.settings, self.programs, self.release),
                 }),
                 target: None,
+                of: None,
                 timing: Timing::once(self.at, Some(self.length)),
             }
         }
 
         pub(crate) fn write(kind: &super::RollingRestart, entry: &ListedFault) -> Self {
+            let mut each = kind.each.clone();
+            let upgrade = each.upgrade_mut();
             RollingRestart {
+                settings: upgrade.settings.take(),
+                programs: upgrade.programs.take(),
+                release: upgrade.release.take(),
                 at: entry.timing.at,
                 length: entry.timing.length.unwrap_or_default(),
                 between: kind.between,
@@ -67,11 +86,16 @@ impl FaultKind for RollingRestart {
     const NAME: &'static str = "rolling-restart";
     const NEEDS: &'static [Capability] = &[Capability::Stop, Capability::Restart];
 
+    fn capabilities(&self) -> Vec<Capability> {
+        self.each.capabilities()
+    }
+
     fn parts(&self, timing: &Timing, nodes: u8) -> Option<Vec<ListedFault>> {
         let interval = timing.length() + self.between.0;
         let stop = |node: u8| ListedFault {
-            kind: Fault::Stop(Stop {}),
+            kind: Fault::Stop(self.each.clone()),
             target: Some(Target::Node(node).into()),
+            of: None,
             timing: Timing::once(
                 Span(timing.at.0 + interval * u32::from(node - 1)).into(),
                 timing.length,

@@ -43,6 +43,22 @@ impl TargetPicker {
         }
     }
 
+    /// Like [`TargetPicker::resolve`], as if the cluster had only these `members`.
+    pub(super) fn pick_among(
+        &mut self,
+        target: Target,
+        members: &[usize],
+        runs: &[bool],
+        monitor: &Monitor,
+    ) -> Vec<usize> {
+        let runs = Vec::from_iter(members.iter().map(|node| runs[*node]));
+        let leader = members.iter().position(|node| Some(*node) == monitor.leader());
+        self.resolve(target, &runs, leader, monitor)
+            .into_iter()
+            .map(|position| members[position])
+            .collect()
+    }
+
     /// The nodes that match `target` now, in ascending order. Empty if none does, for example `leader` without a leader.
     pub(super) fn resolve(
         &mut self,

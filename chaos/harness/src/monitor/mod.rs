@@ -311,7 +311,8 @@ impl NodePoller {
     async fn poll(&mut self) -> NodeSample {
         let process = self.process.get();
         let response = timeout(self.limit, self.observer.sample()).await;
-        let Ok(Some(mut sample)) = response else {
+        let is_away = !self.observer.asks_node() && (process.is_none() || self.process.is_stopped());
+        let Some(mut sample) = response.ok().flatten().filter(|_| !is_away) else {
             return NodeSample::bare(&self.name, 0, Role::Unreachable);
         };
         sample.node.clone_from(&self.name);

@@ -26,6 +26,7 @@ mod files;
 mod freezer;
 mod log_watch;
 mod operations;
+mod relaunch;
 mod shared;
 pub(crate) mod tracer;
 
@@ -42,4 +43,5 @@ pub use freezer::Freezer;
 pub(crate) use freezer::{FreezeHost, SharedPid};
 pub(crate) use log_watch::{LogWatch, WatchedLogs};
 pub(crate) use operations::{Node, NodeRequest, NodeResponse, RawExit, Replacement, TimedAnswer};
+pub(crate) use relaunch::{Relaunch, Relaunched};
 pub(crate) use shared::SharedNode;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use server::faults::{Answer, Command, Loss};
 
 use super::declare::declare_node;
-use super::{KeptCopy, NodeError};
+use super::{KeptCopy, NodeError, Relaunch, Relaunched};
 
 declare_node! {
     // Ordinary methods. They are never sent to an agent.
@@ -110,6 +110,8 @@ declare_node! {
         /// Deletes the node's data, and makes it a new member from its next start on. It must not be running.
         fn replace(replacement: Replacement) -> ();
 
+        /// Gives the node other settings or programs from its next start on.
+        fn reconfigure(relaunch: Relaunch) -> Relaunched;
         /// Reads a byte of one of the node's files, given by the path that the node has reported.
         fn read_byte(file: PathBuf, offset: u64) -> u8;
 

@@ -151,6 +151,7 @@ async fn start_and_drive(
             (Err(failure), delete_keys(run, &keys, &service).await)
         }
     };
+    store_record::add_upgrades(testbed.cluster().later_versions(), manifest);
     // A tracer that has failed has taken its node along, which is reported.
     let file_operations = testbed.take_file_operations().await.unwrap_or_default();
     let mut errors = testbed.shut_down().await;

@@ -54,6 +54,11 @@ pub(crate) fn hazards(
                 .commands()
                 .map(|words| format!("run the command `{words}`")),
         )
+        .chain(
+            scenario
+                .relaunches()
+                .map(|(relaunch, _)| format!("restart nodes with {relaunch}")),
+        )
         .chain(settings)
         .chain(arguments)
         .chain(server)
@@ -62,16 +67,11 @@ pub(crate) fn hazards(
 
 /// The commands of a store file, and what else decides which programs they start.
 fn hazards_of_file(file: &'static StoreFile) -> Vec<String> {
-    let node = &file.node;
-    let ready = node.ready.as_ref().and_then(|ready| ready.command.as_ref());
-    let single = [
-        &file.version,
-        &node.prepare,
-        &node.first,
-        &node.join,
-        &node.command,
-    ];
-    let commands = single.into_iter().flatten().chain(&node.commands).chain(ready);
+    let commands = file
+        .version
+        .iter()
+        .chain(file.node_commands())
+        .chain(file.ready_commands());
     let commands = commands.map(|command| command.as_slice());
     let setup = file.setup.as_ref().and_then(|setup| setup.command());
     let others = [&file.leader, &file.client.command].into_iter().flatten();
@@ -84,10 +84,10 @@ fn hazards_of_file(file: &'static StoreFile) -> Vec<String> {
         let words: Vec<String> = command.iter().map(fill).collect();
         format!("run the program `{}`", shell_command(&words))
     });
-    let variables = node.env.iter();
+    let variables = file.all_variables();
     let variables =
         variables.map(|(name, value)| format!("give the nodes the variable `{name}={}`", fill(value)));
-    let files = node.files.keys();
+    let files = file.all_files().map(|(name, _)| name);
     let files =
         files.map(|name| format!("write the file `{name}` for each node, with the text in the store file"));
     programs.chain(variables).chain(files).collect()

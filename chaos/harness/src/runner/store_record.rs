@@ -111,6 +111,20 @@ pub(super) fn add_software(software: &[String], manifest: &mut Manifest) {
     }
 }
 
+/// Adds the versions with which nodes have come back to the one with which they have started.
+pub(super) fn add_upgrades(later: &[String], manifest: &mut Manifest) {
+    let store = &mut manifest.configuration["cluster"]["store"];
+    let first = store
+        .get("version")
+        .and_then(|version| version.as_str())
+        .unwrap_or_default()
+        .to_owned();
+    let others = Vec::from_iter(later.iter().map(String::as_str).filter(|other| *other != first));
+    if !others.is_empty() {
+        store["version"] = json!(format!("{first} and {}", others.join(" and ")));
+    }
+}
+
 /// The files that a run used without keeping a copy, and that have since changed or disappeared.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {

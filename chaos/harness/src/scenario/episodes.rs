@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use engine::groups::Shape;
+use storefile::model::Kind;
 
 use super::{Scenario, Spanned};
 use crate::analysis::timeline::Tolerance;
@@ -20,7 +21,7 @@ impl Scenario {
     /// The scenario's episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
     pub(crate) fn episode_plan(&self, seed: u64) -> Option<EpisodePlan> {
         let failover_time = self.failover_time_or_nominal();
-        (!self.episodes.is_empty()).then(|| EpisodePlan {
+        self.has_steps().then(|| EpisodePlan {
             background: self.background.clone(),
             episodes: self.episodes.clone(),
             failover_time,
@@ -30,6 +31,11 @@ impl Scenario {
                 && self.faults.is_empty(),
             seed,
         })
+    }
+
+    /// Whether the scenario has episodes or a background, whose end is that of the load.
+    pub(crate) fn has_steps(&self) -> bool {
+        !self.episodes.is_empty() || !self.background.is_empty()
     }
 
     /// Whether the scenario has episodes, or is going to draw some.
@@ -46,6 +52,29 @@ impl Scenario {
         })
     }
 
+    /// The kinds of the nodes; none if all are alike, or only their addresses are known.
+    pub(crate) fn kinds(&self) -> &'static [Kind] {
+        if self.is_drill() {
+            &[]
+        } else {
+            self.cluster.target.kinds()
+        }
+    }
+
+    /// Whether clients connect to this node, which is counted from 0.
+    pub(crate) fn takes_clients(&self, node: usize) -> bool {
+        self.is_drill() || self.cluster.target.takes_clients(node)
+    }
+
+    /// Those of the nodes with these names that keep keys.
+    pub(crate) fn with_keys(&self, nodes: &[String]) -> Vec<String> {
+        if self.is_drill() {
+            nodes.to_vec()
+        } else {
+            self.cluster.target.with_keys(nodes)
+        }
+    }
+
     /// Which faults the store has to withstand.
     pub(crate) fn tolerance(&self) -> Tolerance {
         let store = &self.cluster.target.value;
@@ -58,6 +87,7 @@ impl Scenario {
             shard_failures: store
                 .file()
                 .and_then(|file| Some(file.shards?.tolerated_failures)),
+            kinds: self.kinds(),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
             timeout: match self.checks.recovers_within {
@@ -86,13 +116,13 @@ impl Scenario {
         let has_replicas = self.guarantees(&self.given_settings(&[])).replicas.is_some();
         let compares_indexes =
             converges.is_some() && self.assumes(Assumption::ComparableIndexes) && !has_replicas;
-        let waits = recovers.is_some() || !self.episodes.is_empty();
+        let waits = recovers.is_some() || self.has_steps();
         waits.then(|| Obligations::new(deadline, self.tolerance(), compares_indexes))
     }
 
     /// The longest that the load may last. With episodes, it is ended when they are over, which may be after `duration`.
     pub(super) fn load_length_max(&self) -> Duration {
-        self.duration.0 + OVERTIME_MAX * u32::from(!self.episodes.is_empty())
+        self.duration.0 + OVERTIME_MAX * u32::from(self.has_steps())
     }
 
     /// The steps of the background and of all episodes.

@@ -59,6 +59,7 @@ pub(crate) const INCLUDED: &[Included] = included! {
     "slow-links",
     "split-votes",
     "stopped-in-order",
+    "three-sites",
     "torn-connections",
     "two-of-five",
     "waves-of-crashes",
@@ -76,6 +77,12 @@ pub(crate) const OF_WORKLOADS: &[Included] = &[
         text: include_str!("../../../gallery/locks.yaml"),
     },
 ];
+
+/// A scenario for any store that cannot run without flags, so that it is no control.
+pub(crate) const UPGRADE: Included = Included {
+    name: "upgrade",
+    text: include_str!("../../../gallery/upgrade.yaml"),
+};
 
 impl Included {
     /// The scenarios of the controls.

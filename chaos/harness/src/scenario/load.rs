@@ -20,7 +20,11 @@ impl Scenario {
                 At::EachNode => groups::At::EachNode,
                 At::Leader => groups::At::Leader,
                 At::Any => groups::At::Any,
-                At::Node(number) => groups::At::Node(usize::from(number) - 1),
+                At::Node(number) => groups::At::Node(
+                    (0..usize::from(number) - 1)
+                        .filter(|node| self.takes_clients(*node))
+                        .count(),
+                ),
             },
             mix: mix_of([group.mix.value]),
             keys: match group.keys.shared() {
@@ -51,7 +55,9 @@ impl Scenario {
                 workload.pace(),
             )
         } else {
-            let nodes = self.cluster.nodes.value;
+            let nodes = (0..self.cluster.nodes.value)
+                .filter(|node| self.takes_clients(*node as usize))
+                .count() as u32;
             let clients = groups
                 .iter()
                 .map(|group| group.clients.value * group.pools(nodes));

@@ -69,6 +69,7 @@ mod fitting;
 mod generator;
 mod groups;
 mod included;
+mod kinds;
 mod latency;
 mod lint;
 mod load;
@@ -79,6 +80,7 @@ mod plan;
 mod random;
 mod scale;
 mod services;
+mod upgrade;
 mod url;
 mod workloads;
 
@@ -95,13 +97,14 @@ pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;
 pub(crate) use groups::Group;
-pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS};
+pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS, UPGRADE};
 pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
 pub(crate) use parse::{NamedChecks, Overrides};
 pub(crate) use scale::Scale;
 pub(crate) use services::{AtEachNode, Services};
+pub(crate) use upgrade::NewRelease;
 pub(crate) use url::{Access, masked_url, names_nodes};
 
 /// File in a run folder: the scenario with all defaults and random choices written out.

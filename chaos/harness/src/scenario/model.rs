@@ -48,7 +48,7 @@ pub struct Scenario {
     /// The faults to inject.
     #[serde(default)]
     pub faults: Faults,
-    /// Faults that are in force during all episodes.
+    /// Faults that are in force during all episodes, or without any during the whole load.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) background: Vec<Spanned<Step>>,
     /// Short chains of related faults. They run one after the other, beside `faults`, as far as they fit into `duration`.
@@ -264,6 +264,21 @@ impl Scenario {
             })
         };
         let mut guarantees = of(self.members());
+        // Which settings a node has at which time is not followed, so the weakest count.
+        for settings in &self.later_settings(settings) {
+            for allowance in store
+                .guarantees(&Setup {
+                    settings,
+                    nodes: self.members(),
+                    reads,
+                })
+                .allowances
+            {
+                if !guarantees.allowances.contains(&allowance) {
+                    guarantees.allowances.push(allowance);
+                }
+            }
+        }
         let transactions = self.workload.transactions.as_ref();
         // Transactions at one node are isolated as if it were alone.
         if transactions.is_some_and(|all| matches!(all.at.value, At::Node(_))) {

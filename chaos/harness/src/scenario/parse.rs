@@ -28,6 +28,7 @@ pub(crate) struct Overrides<'a> {
     /// Settings by name, which take precedence over the scenario's own.
     pub(crate) settings: &'a [(String, String)],
     pub(crate) scale: Scale,
+    pub(crate) upgrade: super::NewRelease<'a>,
 }
 
 impl Scenario {
@@ -101,6 +102,10 @@ impl Scenario {
         if cluster.url.is_none() && (overrides.store.is_some() || cluster.nodes.location().is_none()) {
             cluster.nodes.value = cluster.target.nearest_size(cluster.nodes.value);
         }
+        scenario.resolve_kinds();
+        scenario
+            .resolve_releases(path, overrides.upgrade)
+            .map_err(|problem| invalid(vec![problem]))?;
         let written = scenario;
         let mut scenario = overrides.scale.applied_to(&written);
         if scenario.is_drill() && scenario.cluster.nodes != written.cluster.nodes {
@@ -228,7 +233,7 @@ impl Scenario {
 }
 
 const VARIABLES_ADVICE: &str =
-    "write the value here; `url`, settings and the words of a `command` take variables";
+    "write the value here; `url`, settings, `programs` and the words of a `command` take variables";
 
 /// What the field with these keys does with `{env.NAME}`.
 fn variables_in(path: &[&str], overrides: Overrides<'_>) -> Variables {
@@ -236,7 +241,9 @@ fn variables_in(path: &[&str], overrides: Overrides<'_>) -> Variables {
         ["cluster", "with", name] if overrides.settings.iter().any(|(given, _)| given == name) => {
             Variables::Allowed
         }
-        ["cluster", "with", _] | [.., "command", "run" | "heal"] => Variables::Required,
+        ["cluster", "with", _] | [.., "command", "run" | "heal"] | [.., "settings", _] | [.., "programs"] => {
+            Variables::Required
+        }
         // The URL is checked once it is known to be used.
         ["about"] | ["cluster", "url"] => Variables::Allowed,
         _ => Variables::Refused,

@@ -110,6 +110,9 @@ impl Scenario {
             _ if self.services() == Services::None => "`services: none`",
             _ if self.checks.recovers_within == Within::Off => "`recovers_within: false`",
             _ if store.has_shards() => "a node has only some of the keys",
+            _ if !(0..self.cluster.nodes.value as usize).all(|node| self.takes_clients(node)) => {
+                "not every kind of node takes clients"
+            }
             _ if !at_each_node.reads => "not every node answered reads before the load",
             Watch if is_unused(workload.watches) => "the workload has none",
             Scan if is_unused(workload.scans) => "the workload has none",

@@ -2,13 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use storefile::model::Kind;
 use storefile::{FileError, StoreFile};
 use stores::declared;
 
 use super::{Settings, Store};
-
-/// A version has to fit into a title.
-const VERSION_CHARACTERS_MAX: usize = 60;
 
 /// A store file that a scenario or a command line names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +34,25 @@ impl Store {
             Store::File(file) => Some(file),
             _ => None,
         }
+    }
+
+    /// The kinds of nodes; none if all are alike.
+    pub(crate) fn kinds(&self) -> &'static [Kind] {
+        self.file().map_or(&[], |file| &file.kinds)
+    }
+
+    /// Whether clients connect to this node, which is counted from 0.
+    pub(crate) fn takes_clients(&self, node: usize) -> bool {
+        self.file().is_none_or(|file| file.takes_clients(node))
+    }
+
+    /// Those of the nodes with these names, in their order, that keep keys.
+    pub(crate) fn with_keys(&self, nodes: &[String]) -> Vec<String> {
+        let keeping = nodes
+            .iter()
+            .enumerate()
+            .filter(|(node, _)| self.file().is_none_or(|file| file.stores_keys(*node)));
+        keeping.map(|(_, name)| name.clone()).collect()
     }
 
     /// This store, after the file that it names has been read. Relative paths start at `directory`.
@@ -77,8 +94,7 @@ impl Store {
     /// it has ended.
     pub(crate) fn declared_version(&self, settings: &Settings) -> Option<String> {
         let printed = declared::version(self.file()?, settings)?;
-        let version = declared::version_number(&printed).or(printed.lines().next())?;
-        Some(version.chars().take(VERSION_CHARACTERS_MAX).collect())
+        Some(declared::short_version(&printed)).filter(|version| !version.is_empty())
     }
 
     /// Whether a user's file describes the store, read or not.

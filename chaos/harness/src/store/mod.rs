@@ -113,6 +113,7 @@ impl Store {
                 _ => true,
             },
             Capability::Leader => info.has_leader,
+            Capability::Upgrades => self.own_command().is_none(),
             Capability::Workloads => self.file().is_some(),
             _ => self.declares(capability),
         }

@@ -31,6 +31,7 @@ use tracer::Model;
 
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
+use crate::node::Relaunch;
 use crate::syntax::{Drift, FileEvent, Jump};
 
 pub(crate) use crate::monitor::{Awaited, ClusterEvent};
@@ -73,8 +74,8 @@ pub(crate) struct Injection<'a> {
     pub(crate) took_effect: Option<Nanos>,
     /// How the wait for an operation on a file has ended, if the injection began with one.
     pub(crate) waited: Option<Waited>,
-    /// The model of a file system that the tracer has applied.
-    pub(crate) model: Option<Model>,
+    /// What the label of the fault has to say besides, such as the model of a file system that the tracer has applied.
+    pub(crate) remark: Option<String>,
 }
 
 /// The end of a wait. The fault excuses nothing before it.
@@ -103,7 +104,7 @@ impl<'a> Injection<'a> {
             overlooked: Vec::new(),
             took_effect: None,
             waited: None,
-            model: None,
+            remark: None,
         }
     }
 
@@ -205,6 +206,11 @@ pub(crate) trait Testbed {
 
     fn name(&self, node: usize) -> String;
 
+    /// The name of the kind of a node, if the store has kinds.
+    fn kind_of(&self, _node: usize) -> Option<&'static str> {
+        None
+    }
+
     /// The name that the next node to join will have.
     fn next_name(&self) -> String;
 
@@ -225,6 +231,13 @@ pub(crate) trait Testbed {
 
     /// Starts the nodes that have no process, on their existing data, and waits until they respond.
     async fn restart(&mut self, injection: &mut Injection<'_>) -> Result;
+
+    /// Gives nodes other settings or programs from their next start on.
+    async fn reconfigure(&mut self, _relaunch: &Relaunch, _injection: &mut Injection<'_>) -> Result {
+        Err(ClusterError::Unsupported(
+            "restart nodes with other settings or programs".to_owned(),
+        ))
+    }
 
     /// Like [`restart`](Testbed::restart), but at another address, which the other nodes do not know.
     async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result;

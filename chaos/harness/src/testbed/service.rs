@@ -15,6 +15,8 @@ pub(crate) type Freeze = Box<dyn Fn() + Send>;
 pub(crate) struct Service {
     /// The initial nodes, with their addresses for clients.
     pub(crate) nodes: Vec<NodeInfo>,
+    /// Those of `nodes` to which clients connect.
+    pub(crate) for_clients: Vec<NodeInfo>,
     /// The names that the nodes use in their own cluster.
     pub(crate) own_names: NodeNames,
     /// The protocol of the clients.
@@ -31,6 +33,13 @@ impl Service {
     /// The names of the initial nodes.
     pub(crate) fn names(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.id.clone()).collect()
+    }
+
+    /// The position of a node among those [for clients](Service::for_clients).
+    pub(crate) fn position_for_clients(&self, node: usize) -> Option<usize> {
+        self.for_clients
+            .iter()
+            .position(|one| self.nodes.get(node).is_some_and(|wanted| wanted.id == one.id))
     }
 
     /// The security of a client beside the load, with the credential as its protocol takes it.

@@ -26,7 +26,7 @@ pub(super) fn with_timeline<T>(
     judge: impl FnOnce(Run<'_>) -> T,
 ) -> T {
     let (guarantees, demands) = (&scenario.guarantees(&record.settings_in_force), &scenario.demands);
-    let replicas = &replicas(&record.nodes, guarantees, &record.samples);
+    let replicas = &replicas(&scenario.with_keys(&record.nodes), guarantees, &record.samples);
     let writes = &Writes::from_events(&record.events);
     let availability = availability(scenario, record, guarantees, replicas, writes);
     // Without the plan, the windows keep what the run has measured.
@@ -182,8 +182,13 @@ fn availability(
     let members = BTreeSet::from_iter(record.samples.iter().map(|sample| &sample.node));
     let has_no_data = |node: &&String| guarantees.replicas.is_some() && !replicas.contains(node);
     let without_data = Vec::from_iter(members.into_iter().filter(has_no_data).cloned());
+    let (nodes, without_data) = if scenario.kinds().is_empty() {
+        (replicas, without_data)
+    } else {
+        (&record.nodes[..], Vec::new())
+    };
     fault::availability(
-        replicas,
+        nodes,
         &without_data,
         scenario.tolerance(),
         &faults,

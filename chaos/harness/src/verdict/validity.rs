@@ -66,8 +66,22 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
         return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
     }
     let windows = &record.windows;
+    // Followers may send nothing to each other, so the links of a background are proven together.
+    let between = record
+        .episodes
+        .background
+        .iter()
+        .filter(|step| !step.between.is_empty());
+    let sites = Vec::from_iter(between.filter_map(|step| windows.get(step.fault)));
+    let is_proven_by_others = |window: &record::FaultWindow| {
+        window.healed.is_some()
+            && sites.iter().any(|site| std::ptr::eq(*site, window))
+            && sites
+                .iter()
+                .any(|site| site.kind == window.kind && site.doubt().is_none())
+    };
     let ineffective = windows.iter().filter_map(|window| {
-        let doubt = window.doubt()?;
+        let doubt = window.doubt().filter(|_| !is_proven_by_others(window))?;
         Some(format!("{}: {doubt}", window.label))
     });
     let ineffective: Vec<String> = ineffective.collect();

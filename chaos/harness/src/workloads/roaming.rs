@@ -3,7 +3,8 @@
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::NodeInfo;
+
+use crate::testbed::Service;
 
 /// Each workload has a range of random streams from this one on, apart from those of the load, the faults and the generator.
 const FIRST_STREAMS: u64 = 0x1_0000;
@@ -18,18 +19,24 @@ pub(super) fn rng(workload: usize, seed: u64, client: u32) -> ChaCha8Rng {
 /// The connections of one client to all nodes, of which it uses one at a time.
 pub(super) struct Roaming<C> {
     nodes: Vec<(String, C)>,
+    /// The position in `nodes` of each node of the cluster, if it takes clients.
+    positions: Vec<Option<usize>>,
     at: usize,
 }
 
 impl<C> Roaming<C> {
     /// Clients with consecutive numbers begin at different nodes. `connect` takes an endpoint.
-    pub(super) fn new(nodes: &[NodeInfo], client: u32, connect: impl Fn(&str) -> C) -> Roaming<C> {
-        let connected = nodes
+    pub(super) fn new(service: &Service, client: u32, connect: impl Fn(&str) -> C) -> Roaming<C> {
+        let connected = service
+            .for_clients
             .iter()
             .map(|node| (node.id.clone(), connect(&node.endpoint)));
         Roaming {
             nodes: connected.collect(),
-            at: client as usize % nodes.len(),
+            positions: (0..service.nodes.len())
+                .map(|node| service.position_for_clients(node))
+                .collect(),
+            at: client as usize % service.for_clients.len(),
         }
     }
 
@@ -51,11 +58,9 @@ impl<C> Roaming<C> {
         &mut self.nodes[self.at].1
     }
 
-    /// Stays if the node has no endpoint, because it has joined later.
+    /// Stays if the node has no endpoint, because it has joined later or takes no clients.
     pub(super) fn move_to(&mut self, node: usize) {
-        if node < self.nodes.len() {
-            self.at = node;
-        }
+        self.at = self.positions.get(node).copied().flatten().unwrap_or(self.at);
     }
 
     pub(super) fn move_to_next(&mut self) {

@@ -1,6 +1,7 @@
 //! Finds all mistakes in a store file that its types do not rule out.
 
 mod http;
+mod kinds;
 mod locks;
 mod names;
 mod node;
@@ -61,6 +62,7 @@ fn check_all<'a>(file: &'a Definition, text: &'a str) -> Check<'a> {
     check.names();
     check.definitions();
     check.topology();
+    check.kinds();
     check.node();
     check.client();
     check.locks();

@@ -127,7 +127,7 @@ impl Check<'_> {
 }
 
 /// Whether a name begins with a letter or digit, and has only letters, digits and the characters in `others`.
-fn is_word(name: &str, others: &str) -> bool {
+pub(super) fn is_word(name: &str, others: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && name
             .chars()

@@ -3,13 +3,21 @@
 use std::path::{Component, Path};
 
 use super::{Check, Scope};
-use crate::model::{Purpose, Ready, Setup};
+use crate::model::{Command, Purpose, Ready, Setup};
 use crate::template;
 
 impl Check<'_> {
     pub(super) fn node(&mut self) {
         let (file, node) = (self.file, &self.file.node);
-        if node.command.is_some() != node.commands.is_empty() {
+        let has_none = node.command.is_none() && node.commands.is_empty();
+        if has_none && file.kinds.is_empty() && node.location().is_none() {
+            self.refuse(
+                file.name.location(),
+                "missing field `node`",
+                "say how a node starts, as in `node: { command: [my-store] }`",
+            );
+        } else if (has_none && file.kinds.is_empty()) || (node.command.is_some() && !node.commands.is_empty())
+        {
             let advice = "`command` starts a node and restarts it, also if there is `first` or `join`; `commands` is for several programs";
             self.refuse(
                 self.source.key(node, "node"),
@@ -17,14 +25,7 @@ impl Check<'_> {
                 advice,
             );
         }
-        let single = [
-            &node.command,
-            &node.first,
-            &node.join,
-            &node.prepare,
-            &node.after_start,
-        ];
-        for command in single.into_iter().flatten().chain(&node.commands) {
+        for command in file.node_commands() {
             self.command(command, command.location(), Scope::Node);
         }
         if node.single_process && node.commands.len() > 1 {
@@ -34,7 +35,7 @@ impl Check<'_> {
                 "leave out `single_process`",
             );
         }
-        for (name, value) in &node.env {
+        for (name, value) in file.all_variables() {
             self.text(value, Scope::Node);
             if name.is_empty() || name.contains(['=', '\0']) {
                 let message = format!("`{name}` cannot be the name of an environment variable");
@@ -48,9 +49,7 @@ impl Check<'_> {
         self.files();
         self.created_data();
         self.duration(node.starts_within.as_ref());
-        if let Some(ready) = &node.ready {
-            self.ready(ready);
-        }
+        file.all_ready().for_each(|ready| self.ready(ready));
         if let Some(setup) = &file.setup {
             match setup.command() {
                 Some(command) => self.command(command, setup.location(), Scope::Node),
@@ -71,7 +70,7 @@ impl Check<'_> {
     }
 
     fn kept_settings(&mut self, setup: &Setup) {
-        let (file, node) = (self.file, &self.file.node);
+        let file = self.file;
         for (name, part) in setup.kept() {
             let place = self.source.key(part, name);
             self.extraction(part, Scope::Node, &[]);
@@ -88,14 +87,18 @@ impl Check<'_> {
                 );
             }
         }
-        let single = [&node.command, &node.first, &node.join, &node.prepare];
-        let ready = node.ready.iter().flat_map(|ready| &ready.command);
-        let commands = single.into_iter().flatten().chain(&node.commands).chain(ready);
-        for text in commands
-            .flat_map(|command| command.iter())
-            .chain(node.files.values())
-            .chain(node.env.values())
-        {
+        let follows_start = |command: &&Command| {
+            (0..=file.kinds.nodes().unwrap_or_default() as usize).any(|node| {
+                file.after_start_of(node)
+                    .is_some_and(|own| std::ptr::eq(own, *command))
+            })
+        };
+        let commands = file
+            .node_commands()
+            .filter(|command| !follows_start(command))
+            .chain(file.ready_commands());
+        let others = file.all_files().chain(file.all_variables()).map(|(_, text)| text);
+        for text in commands.flat_map(|command| command.iter()).chain(others) {
             if let Some(name) = template::names(text).find(|name| file.is_kept(name)) {
                 let message =
                     format!("`{{{name}}}` comes from `setup`, which runs after the nodes have started");
@@ -133,7 +136,8 @@ impl Check<'_> {
         let needs = [
             (node.user.is_some(), "`user` cannot be given it"),
             (
-                node.files.keys().any(|name| Path::new(name).starts_with("data")),
+                file.all_files()
+                    .any(|(name, _)| Path::new(name).starts_with("data")),
                 "`files` cannot be below data/",
             ),
             (
@@ -150,8 +154,8 @@ impl Check<'_> {
     }
 
     fn files(&mut self) {
-        let files = &self.file.node.files;
-        for (name, text) in files {
+        let file = self.file;
+        for (name, text) in file.all_files() {
             self.text(text, Scope::Node);
             let path = Path::new(name);
             let is_below = |other: &String| other != name && Path::new(other).starts_with(path);
@@ -161,7 +165,10 @@ impl Check<'_> {
                 "give a path below `{folder}`, without `.` and `..`, such as conf/store.ini or data/myid"
             } else if path.starts_with("log") {
                 "`{folder}/log` has the output of the node"
-            } else if path == Path::new("data") || name.ends_with('/') || files.keys().any(is_below) {
+            } else if path == Path::new("data")
+                || name.ends_with('/')
+                || file.all_files().map(|(other, _)| other).any(is_below)
+            {
                 "that is a directory; name a file in it"
             } else {
                 continue;

@@ -42,6 +42,9 @@ const PORT_PARTS: [(&str, Scope); 4] = [
     (".advertised.port", Scope::Node),
 ];
 
+/// What may follow `kind`.
+const KIND_PARTS: [(&str, Scope); 2] = [("", Scope::Addresses), (".number", Scope::Addresses)];
+
 /// The names that ports, lists, choices and options cannot have.
 pub(super) const RESERVED: [&str; 18] = [
     "id", "number", "ordinal", "host", "data", "folder", "nodes", "majority", "token", "here", "first",
@@ -260,6 +263,7 @@ impl<'a> Check<'a> {
             _ if name == ARGUMENTS => Some(Scope::Node),
             _ if file.lists.contains_key(name) => Some(Scope::Addresses),
             _ if file.choices.contains_key(name) || file.options.contains_key(name) => Some(Scope::Machine),
+            "kind" if !file.kinds.is_empty() => among(&KIND_PARTS, &name[head.len()..]),
             _ if file.port_number(head).is_some() => among(&PORT_PARTS, &name[head.len()..]),
             _ => among(&FIXED, name),
         }
@@ -311,6 +315,12 @@ impl<'a> Check<'a> {
                 .chain(file.choices.keys())
                 .chain(file.options.keys())
                 .cloned(),
+        );
+        all.extend(
+            KIND_PARTS
+                .iter()
+                .filter(|_| !file.kinds.is_empty())
+                .map(|(part, _)| format!("kind{part}")),
         );
         all.extend(file.settings.keys().map(|name| format!("with.{name}")));
         all.retain(|name| self.scope_of(name).is_some_and(|needed| needed <= scope));

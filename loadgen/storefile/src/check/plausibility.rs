@@ -62,11 +62,11 @@ impl Check<'_> {
 
     /// The commands of a node run in its own directory, so they do not find what lies beside the store file by its name.
     fn paths_are_absolute(&mut self, here: &Path) {
-        let node = &self.file.node;
+        let file = self.file;
         for argument in commands(self.file).flat_map(|command| &command[1..]) {
             let name = argument.trim_start_matches("./");
             let is_path = argument.contains(['.', '/']) && Path::new(name).is_relative();
-            if is_path && here.join(name).is_file() && !node.files.contains_key(name) {
+            if is_path && here.join(name).is_file() && file.all_files().all(|(own, _)| own != name) {
                 let message =
                     format!("`{name}` lies beside the store file, and the command runs in another directory");
                 self.refuse(argument.location(), message, format!("write '{{here}}/{name}'"));
@@ -77,19 +77,10 @@ impl Check<'_> {
 
 /// The commands that start a node, ask it, or serve as its client.
 pub(super) fn commands(file: &Definition) -> impl Iterator<Item = &[Text]> {
-    let node = &file.node;
-    let ready = node.ready.as_ref().and_then(|ready| ready.command.as_ref());
-    let single = [
-        &node.command,
-        &node.first,
-        &node.join,
-        &node.prepare,
-        &node.after_start,
-        &file.leader,
-        &file.client.command,
-    ];
-    let commands = single.into_iter().flatten().chain(&node.commands).chain(ready);
-    commands
+    let of_clients = [&file.leader, &file.client.command].into_iter().flatten();
+    file.node_commands()
+        .chain(of_clients)
+        .chain(file.ready_commands())
         .map(|command| command.as_slice())
         .chain(file.setup.as_ref().and_then(|setup| setup.command()))
 }

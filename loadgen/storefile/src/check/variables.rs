@@ -46,7 +46,7 @@ pub(crate) fn unexpanded_variables(file: &StoreFile) -> Vec<Problem> {
     let headers = || file.headers().map(|(_, text)| text);
     let requests = file.exchanges().map(|exchange| &exchange.request);
     let texts = words
-        .chain(file.node.env.values())
+        .chain(file.all_variables().map(|(_, text)| text))
         .chain(headers())
         .chain(requests);
     texts

@@ -6,6 +6,7 @@ mod episodes;
 mod guarantee;
 mod http;
 mod isolation;
+mod kinds;
 mod load;
 mod locks;
 mod node;
@@ -29,6 +30,7 @@ pub use episodes::Episodes;
 pub use guarantee::{AffectedNodes, Anomaly, Cause, Guarantee, Holds};
 pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use isolation::{IsolationModel, IsolationPromise};
+pub use kinds::{Kind, Kinds};
 pub use load::Load;
 pub use locks::Locks;
 pub use node::{List, Members, Network, Node, OnDiskError, Ready};
@@ -92,8 +94,12 @@ pub struct Definition {
     /// Placeholders that stand for one text for each node, such as the addresses of all peers.
     #[serde(default)]
     pub lists: BTreeMap<String, Spanned<List>>,
-    /// How a node starts.
+    /// How a node starts. With `kinds`, it has what they all share, and may be left out.
+    #[serde(default)]
     pub node: Spanned<Node>,
+    /// The kinds of nodes by their names, if not all are alike. They are numbered and started in this order.
+    #[serde(default)]
+    pub kinds: Kinds,
     /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it
     /// succeeds.
     pub setup: Option<Spanned<Setup>>,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::{Command, Exchange, Pattern, Text};
 
 /// How a node starts. A node is all processes that descend from its commands.
-#[derive(Debug, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
     /// The command that starts a node, and restarts it on its data.
@@ -129,6 +129,8 @@ pub struct List {
     /// The nodes that the list includes.
     #[serde(default)]
     pub of: Members,
+    /// The kind of the nodes that the list includes, if not every kind.
+    pub kind: Option<Spanned<String>>,
     /// The separator between the texts of two nodes; a comma by default.
     pub join: Option<String>,
 }

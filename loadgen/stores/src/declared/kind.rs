@@ -1,5 +1,6 @@
 //! A store file as the store of a run with faults.
 
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -9,7 +10,7 @@ use storefile::model::Network;
 use storefile::{Placeholders, StoreFile};
 
 use super::observe::{Observation, observed_port};
-use super::{Launcher, operators, parts, programs};
+use super::{Launcher, launcher, operators, parts, programs};
 use crate::store::{
     Answer, Attempt, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol, QuotaGauge,
     Settings, StoreError, StoreInfo, StoreKind,
@@ -156,6 +157,44 @@ impl StoreKind for DeclaredStore {
 
     fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
         self.launcher.process(plan, node, false)
+    }
+
+    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
+        launcher::files(&self.launcher.values(plan), node)
+    }
+
+    fn variables(&self, plan: &Plan, node: usize) -> Vec<(String, String)> {
+        let (values, variables) = (
+            self.launcher.values(plan),
+            self.file.variables_of(node).into_iter(),
+        );
+        variables
+            .map(|(name, text)| (name.clone(), values.fill(node, text)))
+            .collect()
+    }
+
+    fn relaunched(
+        &self,
+        changes: &Settings,
+        programs: Option<&Path>,
+    ) -> Result<Arc<dyn StoreKind>, StoreError> {
+        let mut launcher = self.launcher.clone();
+        launcher
+            .settings
+            .extend(parts::checked(self.file, changes).map_err(StoreError::Setting)?);
+        launcher.installed = launcher.installed.preferring(programs);
+        self.file.remember_secrets(&launcher.settings);
+        Ok(Arc::new(DeclaredStore {
+            launcher,
+            target: Arc::clone(&self.target),
+            observation: self.observation.clone(),
+            ..*self
+        }))
+    }
+
+    fn version(&self) -> Option<String> {
+        programs::version_with(&self.launcher.installed, self.file, &self.launcher.settings)
+            .map(|printed| programs::short_version(&printed))
     }
 
     fn start_timeout(&self) -> Duration {

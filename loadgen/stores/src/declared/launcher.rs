@@ -48,15 +48,16 @@ pub fn start_commands(file: &StoreFile, node: usize, is_first: bool) -> Vec<&mod
     } else {
         &file.node.join
     };
-    commands_with(file, special.as_ref().filter(|_| is_first))
+    commands_with(file, node, special.as_ref().filter(|_| is_first))
 }
 
 /// The commands of a node, with `special` in place of the first.
 pub(super) fn commands_with<'a>(
     file: &'a StoreFile,
+    node: usize,
     special: Option<&'a model::Command>,
 ) -> Vec<&'a model::Command> {
-    let usual = file.node.command.iter().chain(&file.node.commands);
+    let usual = file.commands_of(node).into_iter();
     special
         .into_iter()
         .chain(usual.skip(usize::from(special.is_some())))
@@ -65,7 +66,7 @@ pub(super) fn commands_with<'a>(
 
 /// The files of a node, with their paths.
 pub(super) fn files(values: &Placeholders, node: usize) -> Vec<(PathBuf, String)> {
-    let (folder, files) = (&values.nodes[node].folder, values.file.node.files.iter());
+    let (folder, files) = (&values.nodes[node].folder, values.file.files_of(node).into_iter());
     files
         .map(|(name, text)| (folder.join(name), values.fill(node, text)))
         .collect()
@@ -199,7 +200,7 @@ impl Launcher {
         if real.any(|path| !path.as_os_str().is_ascii()) {
             process.env("LC_ALL", "C.UTF-8");
         }
-        let variables = self.file.node.env.iter();
+        let variables = self.file.variables_of(node).into_iter();
         process.envs(variables.map(|(name, value)| (name, values.fill(node, value))));
         process.envs(nodes.map(|nodes| (NODES_VARIABLE, nodes)));
         process.current_dir(directory(values, node));
@@ -234,8 +235,12 @@ impl Startup for Launcher {
     fn order(&self, nodes: usize) -> StartOrder {
         StartOrder {
             nodes,
-            prepares: self.file.node.prepare.is_some(),
-            in_turn: self.file.node.join.is_some(),
+            prepares: (0..nodes).any(|node| self.file.prepare_of(node).is_some()),
+            groups: match &self.file.kinds[..] {
+                [] if self.file.node.join.is_some() => vec![1; nodes],
+                [] => vec![nodes],
+                kinds => kinds.iter().map(|kind| kind.members().len()).collect(),
+            },
             setup: self.setup_order(nodes),
             limit: self.file.starts_within(),
         }
@@ -274,7 +279,7 @@ impl Startup for Launcher {
 
     fn prepare<'a>(&'a self, plan: &'a Plan, node: usize) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let Some(command) = &self.file.node.prepare else {
+            let Some(command) = self.file.prepare_of(node) else {
                 return Ok(());
             };
             let ran = self

@@ -26,6 +26,6 @@ pub use guarantees::guarantees;
 pub use kind::info;
 pub(crate) use kind::store_kind;
 pub use launcher::{Launcher, start_commands};
-pub use programs::{version, version_number};
+pub use programs::{short_version, version, version_number};
 pub use step::{Step, StepOutput};
 pub use target::target;

@@ -115,7 +115,7 @@ impl Operators for Launcher {
             absent: absent.to_vec(),
             ..self.values(plan)
         };
-        let texts = commands_with(self.file, self.file.operators.rejoin.as_ref());
+        let texts = commands_with(self.file, node, self.file.operators.rejoin.as_ref());
         self.process_of(plan, &values, node, &texts)
     }
 

@@ -60,22 +60,9 @@ pub(super) fn package(file: &'static StoreFile) -> Package {
 
 /// The commands that run on the host of a node.
 pub(super) fn node_commands(file: &StoreFile) -> Vec<&[Text]> {
-    let node = &file.node;
-    let ready = node.ready.as_ref().and_then(|ready| ready.command.as_ref());
-    let single = [
-        &node.command,
-        &node.first,
-        &node.join,
-        &node.prepare,
-        &node.after_start,
-    ];
-    let commands = node
-        .commands
-        .iter()
-        .chain(single.into_iter().flatten())
-        .chain(ready);
+    let commands = file.node_commands().chain(file.ready_commands());
     let setup = file.setup.as_ref().and_then(|setup| setup.command());
-    let needed = node.needs.iter().map(std::slice::from_ref);
+    let needed = file.node.needs.iter().map(std::slice::from_ref);
     needed
         .chain(commands.map(|command| command.as_slice()))
         .chain(setup)
@@ -143,10 +130,10 @@ fn lookup(
     }
     let own = values
         .file
-        .node
-        .env
-        .get("PATH")
-        .map(|path| values.fill(node, path).into());
+        .variables_of(node)
+        .into_iter()
+        .find(|(name, _)| *name == "PATH")
+        .map(|(_, path)| values.fill(node, path).into());
     (
         name.into(),
         own.or_else(|| installed.search_path().map(OsString::from)),
@@ -155,15 +142,25 @@ fn lookup(
 
 /// What the command `version` prints. `None` if there is none, or if it fails. Blocks until it has ended.
 pub fn version(file: &'static StoreFile, settings: &Settings) -> Option<String> {
+    version_with(&Installed::new(PathBuf::new(), None), file, settings)
+}
+
+/// Like [`version`], with the programs that `installed` finds.
+pub(super) fn version_with(
+    installed: &Installed,
+    file: &'static StoreFile,
+    settings: &Settings,
+) -> Option<String> {
     let (version, values) = (
         file.version.as_ref()?,
         Placeholders::without_nodes(file, settings),
     );
     let words = values.words(0, version);
     let (program, arguments) = words.split_first()?;
-    let installed = Installed::new(PathBuf::new(), None);
-    let mut command = Command::new(find(&installed, &values, 0, program)?);
-    command.args(arguments);
+    let mut command = Command::new(find(installed, &values, 0, program)?);
+    command
+        .args(arguments)
+        .envs(installed.search_path().map(|path| ("PATH", path)));
     let place = file.cite(version.location());
     let step = Step {
         words: super::step::shown_words(&values, 0, version, &[]),
@@ -184,4 +181,11 @@ pub fn version(file: &'static StoreFile, settings: &Settings) -> Option<String> 
 pub fn version_number(printed: &str) -> Option<&str> {
     let mut words = printed.split(|character: char| !character.is_ascii_digit() && character != '.');
     words.find(|word| word.contains('.') && word.starts_with(|first: char| first.is_ascii_digit()))
+}
+
+/// What a program prints as its version, for a title: the version number, or else the first line.
+pub fn short_version(printed: &str) -> String {
+    const CHARACTERS_MAX: usize = 60;
+    let version = version_number(printed).or(printed.lines().next());
+    version.unwrap_or_default().chars().take(CHARACTERS_MAX).collect()
 }

@@ -30,7 +30,7 @@ impl Launcher {
         started: &Started,
     ) -> Result<(), String> {
         let (file, node_spec) = (self.file, &plan.seats[node]);
-        let ready = file.node.ready.as_ref();
+        let ready = file.ready_of(node);
         let found = listeners(&started.pids);
         let (ports, values) = (file.port_list(), self.values(plan));
         let numbers = &values.nodes[node].ports;
@@ -69,7 +69,7 @@ impl Launcher {
             })
         };
         let Some(ready) = ready.filter(|ready| ready.has_check()) else {
-            return check_port(0, file.ports.location());
+            return check_port(file.ports_of(node)[0], file.ports.location());
         };
         if let Some(name) = &ready.port {
             check_port(file.port_number(name).unwrap_or_default(), name.location())?;

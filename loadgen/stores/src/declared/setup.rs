@@ -21,11 +21,9 @@ impl Launcher {
 
     /// Whether `node.after_start` needs what `setup` keeps, and so waits for that at the first start.
     fn defers_after_start(&self) -> bool {
-        let texts = self
-            .file
-            .node
-            .after_start
-            .iter()
+        let firsts = self.file.kinds.iter().map(|kind| kind.members().start).chain([0]);
+        let texts = firsts
+            .filter_map(|node| self.file.after_start_of(node))
             .flat_map(|command| command.iter());
         texts
             .flat_map(|text| template::names(text))
@@ -39,7 +37,7 @@ impl Launcher {
     /// Runs `node.after_start` once, unless it has to wait for `setup`.
     pub(super) async fn run_after_start(&self, plan: &Plan, node: usize) -> Result<(), String> {
         let is_due = !self.defers_after_start() || self.has_kept_all();
-        let Some(command) = self.file.node.after_start.as_ref().filter(|_| is_due) else {
+        let Some(command) = self.file.after_start_of(node).filter(|_| is_due) else {
             return Ok(());
         };
         let ran = self

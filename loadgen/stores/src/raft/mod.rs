@@ -7,6 +7,7 @@ mod observe;
 pub(crate) mod status;
 
 use std::ffi::OsStr;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use hosts::security::client::Security;
 use storefile::yaml_switch;
 
 use crate::store::{
-    Attempt, Capability, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
+    Attempt, Capability, Introduction, NodeOptions, Observer, Settings, StoreError, StoreInfo, StoreKind,
+    observe_each,
 };
 use crate::target::{Installed, LocalError, Plan, Target};
 use observe::StateObserver;
@@ -87,6 +89,51 @@ impl StoreKind for Raft {
         command.args(self.options.fault_injection.then_some("--obey"));
         command.args(self.options.with_flags());
         Ok(command)
+    }
+
+    fn relaunched(
+        &self,
+        changes: &Settings,
+        programs: Option<&Path>,
+    ) -> Result<Arc<dyn StoreKind>, StoreError> {
+        let mut options = self.options.clone();
+        options.settings.extend(changes.clone());
+        if let Some(directory) = programs {
+            // Only the node of `chaos` injects faults into itself.
+            let commands = [("chaos", Some("node")), ("server", None)].into_iter();
+            let mut found = commands
+                .map(|(name, first)| (directory.join(name), first))
+                .filter(|(path, _)| path.is_file());
+            let (program, first) = found.next().ok_or_else(|| StoreError::NotInstalled {
+                name: directory.join("server").display().to_string(),
+                advice: "name the directory that has `chaos` or `server` of the other release".to_owned(),
+            })?;
+            options.command = [program.display().to_string()]
+                .into_iter()
+                .chain(first.map(str::to_owned))
+                .collect();
+        }
+        Ok(Arc::new(Raft {
+            installed: self.installed.clone(),
+            options,
+        }))
+    }
+
+    /// Builds between two releases have the same number, so the commit counts too.
+    fn version(&self) -> Option<String> {
+        let printed = Command::new(self.options.command.first()?)
+            .arg("--version")
+            .output()
+            .ok()?
+            .stdout;
+        Some(
+            String::from_utf8_lossy(&printed)
+                .lines()
+                .next()?
+                .split_once(' ')?
+                .1
+                .to_owned(),
+        )
     }
 
     fn is_reference_store(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -140,6 +140,25 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// The command that starts node number `node` of `plan`. The plan contains the addresses that this node should use.
     fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError>;
 
+    /// The same cluster with these settings changed, and with a directory that is searched first for its programs.
+    fn relaunched(
+        &self,
+        _changes: &Settings,
+        _programs: Option<&Path>,
+    ) -> Result<Arc<dyn StoreKind>, StoreError> {
+        Err(StoreError::Setting("this store has no settings".to_owned()))
+    }
+
+    /// The environment variables that the settings give to a node.
+    fn variables(&self, _plan: &Plan, _node: usize) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// What the program of the nodes calls its version. Blocks until it has said so.
+    fn version(&self) -> Option<String> {
+        None
+    }
+
     /// Time for a node to respond after its start. Includes the recovery of its data.
     fn start_timeout(&self) -> Duration {
         Duration::from_secs(20)
@@ -226,6 +245,11 @@ pub trait Observer: Send {
     /// The current state of the node; the caller fills in name and time. Without `digest`, the check `converges` of a cluster is
     /// inconclusive. If the store has none, any text will do that only differs if the data does, as in `nats/observe.rs`.
     fn sample(&mut self) -> Answer<'_, NodeSample>;
+
+    /// Whether a sample is an answer of the node. Otherwise the node counts as reachable while its process runs.
+    fn asks_node(&self) -> bool {
+        true
+    }
 
     /// The digest of the data at `index`, if the node still has it. Most stores only have the digest of their newest data.
     fn digest_at(&mut self, _index: u64) -> Answer<'_, String> {

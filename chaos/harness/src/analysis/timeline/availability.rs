@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use record::{FaultWindow, Nanos};
+use storefile::model::Kind;
 
 use super::failover::Failover;
 use crate::analysis::Period;
@@ -20,6 +21,8 @@ pub(crate) struct Tolerance {
     pub(crate) fails_over: bool,
     /// For a store with shards: the most nodes that may be away while it has to serve.
     pub(crate) shard_failures: Option<usize>,
+    /// The kinds of nodes. If there are any, the store needs some of each, and no majority of all.
+    pub(crate) kinds: &'static [Kind],
     /// Whether the store is the reference store, whose leader steps down if its disk stalls.
     pub(crate) is_reference: bool,
     pub(crate) failover_time: Option<Duration>,
@@ -117,16 +120,19 @@ impl Availability {
             let impaired: Option<Vec<_>> = in_force.iter().map(|fault| fault.impaired.as_ref()).collect();
             let out = impaired.map(|all| all.into_iter().flatten().copied().collect());
             let is_available = failover.covers(from, &out)
-                && out.as_ref().is_some_and(|out| {
-                    has_quorum(nodes, &in_force, out) && has_quorum(members, &in_force, out)
+                && out.as_ref().is_some_and(|out| match tolerance.kinds {
+                    [] => has_quorum(nodes, &in_force, out) && has_quorum(members, &in_force, out),
+                    kinds => kinds.iter().all(|kind| {
+                        let own = nodes.get(kind.members()).unwrap_or_default();
+                        own.iter().filter(|node| !out.contains(node.as_str())).count() >= kind.quorum()
+                    }),
                 });
             for (node, since) in nodes.iter().zip(&mut available_since) {
                 if !is_available || out.iter().any(|out| out.contains(node.as_str())) {
                     *since = until;
                 }
             }
-            let mut longest_first = available_since.clone();
-            longest_first.sort_unstable();
+
             let disturbed = |removes: bool| {
                 let unhealed = in_force
                     .iter()
@@ -136,7 +142,7 @@ impl Availability {
             };
             spans.push(Span {
                 period: Period { from, until },
-                majority_since: is_available.then(|| longest_first[nodes.len() / 2]),
+                majority_since: is_available.then(|| quorum_since(&available_since, tolerance.kinds)),
                 disturbed: disturbed(false),
                 removed: disturbed(true),
                 is_erratic: in_force.iter().any(|fault| fault.is_erratic),
@@ -212,6 +218,21 @@ impl Availability {
         let without = self.spans.iter().filter(|span| span.majority_since.is_none());
         without.map(|span| span.period.within(run).length()).sum()
     }
+}
+
+/// Since when the same quorum has been available, from that time for each node.
+fn quorum_since(available_since: &[Nanos], kinds: &[Kind]) -> Nanos {
+    let of = |nodes: &[Nanos], needed: usize| {
+        let mut longest_first = nodes.to_vec();
+        longest_first.sort_unstable();
+        longest_first[..needed].last().copied().unwrap_or_default()
+    };
+    let of_kinds = kinds
+        .iter()
+        .map(|kind| of(&available_since[kind.members()], kind.quorum()));
+    of_kinds
+        .max()
+        .unwrap_or_else(|| of(available_since, available_since.len() / 2 + 1))
 }
 
 /// Whether a quorum is available with all these faults in force. A joining node may or may not have its vote yet, so

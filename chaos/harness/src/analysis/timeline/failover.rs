@@ -59,6 +59,7 @@ mod tests {
         let mut failover = Failover::new(Tolerance {
             shard_failures: None,
             fails_over: true,
+            kinds: &[],
             is_reference: false,
             failover_time: Some(Duration::from_secs(1)),
             timeout: Duration::from_secs(1),

@@ -291,6 +291,10 @@ impl Series {
             return self.close();
         }
         let plan = &self.plan;
+        // Without episodes, the background lasts as long as the list of faults may.
+        if plan.episodes.is_empty() && testbed.now() < end {
+            return Stage::Settle(end);
+        }
         while let Some(episode) = plan.episodes.get(self.upcoming.0) {
             let (index, repetition) = self.upcoming;
             let fits = || testbed.now() + to_nanos(episode.longest(plan.failover_time)) <= end;

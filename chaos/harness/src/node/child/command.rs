@@ -6,9 +6,10 @@ use std::sync::Arc;
 use hosts::process::NODES_VARIABLE;
 use loadgen::target::Plan;
 use tokio::process::Command;
+use tokio::task::spawn_blocking;
 
 use super::ChildNode;
-use crate::node::{NodeError, Replacement, remove};
+use crate::node::{NodeError, Relaunch, Relaunched, Replacement, remove};
 use crate::store::StoreKind;
 
 impl ChildNode {
@@ -26,6 +27,41 @@ impl ChildNode {
             None => command,
         };
         Ok(())
+    }
+
+    /// See [`Node::reconfigure`](crate::node::Node::reconfigure).
+    pub(super) async fn relaunch(&mut self, relaunch: &Relaunch) -> Result<Relaunched, NodeError> {
+        let new = self
+            .first_kind
+            .relaunched(&relaunch.settings, relaunch.programs.as_deref());
+        let new =
+            new.map_err(|error| self.process_error(format!("cannot come back with {relaunch}: {error}")))?;
+        let (old, mut changes) = (Arc::clone(&self.kind), Vec::new());
+        // A program may have rewritten its files, so one is only replaced if its text depends on the change.
+        let earlier = old.files(&self.plan, self.number);
+        for (path, text) in new
+            .files(&self.plan, self.number)
+            .into_iter()
+            .filter(|file| !earlier.contains(file))
+        {
+            changes.push(format!(
+                "its file {}",
+                path.file_name().unwrap_or_default().display()
+            ));
+            fs::write(&path, text).map_err(|source| NodeError::Folder { path, source })?;
+        }
+        let [before, after] = [&old, &new].map(|kind| command(kind, &self.plan, self.number, false, None));
+        if !before?.as_std().get_args().eq(after?.as_std().get_args()) {
+            changes.push("its command line".to_owned());
+        }
+        if old.variables(&self.plan, self.number) != new.variables(&self.plan, self.number) {
+            changes.push("its environment".to_owned());
+        }
+        self.kind = Arc::clone(&new);
+        self.renew_command()?;
+        let versions = spawn_blocking(move || (old.version(), new.version())).await;
+        let versions = versions.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
+        Ok(Relaunched { versions, changes })
     }
 
     /// See [`Node::replace`](crate::node::Node::replace).

@@ -29,7 +29,10 @@ use tracer::{Request, Watch};
 
 use super::files::{free_bytes, oom_kills, read_byte};
 use super::tracer::{LocalTracer, NodeTracer};
-use super::{Excuse, FolderCopy, KeptCopy, Node, NodeError, RawExit, Replacement, SharedPid, TimedAnswer};
+use super::{
+    Excuse, FolderCopy, KeptCopy, Node, NodeError, RawExit, Relaunch, Relaunched, Replacement, SharedPid,
+    TimedAnswer,
+};
 use crate::store::StoreKind;
 use command::command;
 use control::Control;
@@ -47,6 +50,8 @@ const POWER_CUT_DELAY_MAX: Duration = Duration::from_millis(200);
 /// A node with its command line, and with its process while there is one.
 pub(crate) struct ChildNode {
     kind: Arc<dyn StoreKind>,
+    /// `kind` as it was at the node's first start.
+    first_kind: Arc<dyn StoreKind>,
     /// How many of the node's ports other nodes reach through proxies: the last ones.
     peer_ports: usize,
     node_spec: NodeSpec,
@@ -102,6 +107,7 @@ impl ChildNode {
         let command = command(kind, plan, node, true, None)?;
         Ok(ChildNode {
             kind: Arc::clone(kind),
+            first_kind: Arc::clone(kind),
             peer_ports,
             node_spec: plan.seats[node].clone(),
             plan: plan.clone(),
@@ -323,6 +329,10 @@ impl Node for ChildNode {
 
     async fn replace(&mut self, replacement: Replacement) -> Result<(), NodeError> {
         self.become_replacement(replacement)
+    }
+
+    async fn reconfigure(&mut self, relaunch: Relaunch) -> Result<Relaunched, NodeError> {
+        self.relaunch(&relaunch).await
     }
 
     async fn add_argument(&mut self, argument: String) -> Result<(), NodeError> {

@@ -14,7 +14,7 @@ use crate::clients::Clients;
 use crate::scenario::Reads;
 use crate::testbed::Processes;
 use crate::verdict::agreement::Comparison;
-use crate::verdict::{ClientBreak, RunRecord, replicas};
+use crate::verdict::{ClientBreak, RunRecord};
 
 impl Driver<'_> {
     /// Before the final reads, which could be stale otherwise: waits for a write, and until the nodes agree.
@@ -40,7 +40,7 @@ impl Driver<'_> {
                 });
         }
         let deadline = record.convergence_deadline(scenario);
-        let nodes = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
+        let nodes = self.replicas();
         let keys = self.all_keys(workload);
         let (sound, since) = (record.awaited(damage.sound(&nodes)), Instant::now());
         let readers = self.readers(damage, record)?;
@@ -72,6 +72,7 @@ impl Driver<'_> {
                 .monitor
                 .leader()
                 .filter(|_| !scenario.cluster.target.has_shards())
+                .and_then(|leader| self.service.position_for_clients(leader))
                 .map(Route::Endpoint),
             ..client_options(scenario, &self.service, Reads::Linearizable)
         };

@@ -63,6 +63,7 @@ impl Driver<'_> {
                 until: None,
                 kind,
                 target: Target::All,
+                of: None,
                 fault: number,
                 repetition: 0,
             });

@@ -13,7 +13,6 @@ use super::{Driver, Failure, client_options, connect, connect_with};
 use crate::scenario::{Reads, Scenario};
 use crate::store::Guarantees;
 use crate::testbed::{Processes, Service};
-use crate::verdict::replicas;
 
 /// Timeout of the probe that learns the nodes' own names.
 const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -40,10 +39,12 @@ impl Driver<'_> {
             client.probe_all(INTRODUCTION_TIMEOUT).await;
         }
         let monitor = self.monitor.clone();
+        let positions =
+            Vec::from_iter((0..self.service.nodes.len()).map(|node| self.service.position_for_clients(node)));
         let load = GroupLoad {
             groups,
             shape: monitor.load_shape().clone(),
-            leader: Box::new(move || monitor.leader()),
+            leader: Box::new(move || *positions.get(monitor.leader()?)?),
         };
         Ok((client, Some(load)))
     }
@@ -51,12 +52,16 @@ impl Driver<'_> {
     /// A reader for each replica. It has the strongest reads, and local reads, which a follower may serve too.
     pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
-        let replicas = replicas(&service.names(), &self.guarantees, &self.monitor.samples());
+        let replicas = self.replicas();
         let strongest = self
             .strongest_target
             .clone()
             .unwrap_or_else(|| service.target.clone());
-        let nodes = service.nodes.iter().filter(|node| replicas.contains(&node.id));
+        // A gateway answers for the replicas behind it.
+        let nodes = service
+            .for_clients
+            .iter()
+            .filter(|node| replicas.contains(&node.id) || !scenario.kinds().is_empty());
         let readers = nodes.map(|node| {
             let clients = vec![
                 node_client(scenario, service, node, strongest.clone(), Reads::Linearizable)?,

@@ -37,6 +37,15 @@ fn fails_over(scenario: &Scenario) -> bool {
     scenario.cluster.nodes.value > 2 && scenario.tolerance().fails_over
 }
 
+/// Whether the kind of this node has more nodes than the store needs.
+fn can_spare(scenario: &Scenario, node: usize) -> bool {
+    let mut own = scenario
+        .kinds()
+        .iter()
+        .filter(|kind| kind.members().contains(&node));
+    own.all(|kind| kind.quorum() < kind.members().len())
+}
+
 /// An error if the measurement would do more to an external cluster than its scenario.
 pub(in crate::runner) fn check_measurable(run: &Run<'_>) -> Result<(), Failure> {
     let scenario = run.scenario;
@@ -83,7 +92,13 @@ pub(super) async fn measure(
                 .await
                 .ok_or(Failure::NotReady(writer.limit))?,
         };
-        let took = fail(testbed, leader, &mut writer, fails_over(scenario)).await;
+        let took = fail(
+            testbed,
+            leader,
+            &mut writer,
+            fails_over(scenario) && can_spare(scenario, leader),
+        )
+        .await;
         if let Err(error) = &took
             && run.is_external()
         {

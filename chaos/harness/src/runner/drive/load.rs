@@ -79,7 +79,7 @@ impl Driver<'_> {
                     Some(pacer) => progress
                         .elapsed
                         .max(scenario.duration.0 + Duration::from_nanos(pacer.delay())),
-                    None if scenario.episodes.is_empty() => progress.total,
+                    None if !scenario.has_steps() => progress.total,
                     None => progress.elapsed.max(scenario.duration.0),
                 },
                 counts: progress.counts,
@@ -176,10 +176,10 @@ impl Driver<'_> {
         let (failed, faults_over, load_over) = (Notify::new(), Notify::new(), Notify::new());
         let (plan, mut interrupted_at) = (scenario.expand(), None);
         let planned_end = async {
-            if scenario.episodes.is_empty() {
-                self.end_of_load(begin, &plan).await;
-            } else {
+            if scenario.has_steps() {
                 faults_over.notified().await;
+            } else {
+                self.end_of_load(begin, &plan).await;
             }
             traffic.await;
         };

@@ -280,6 +280,12 @@ impl Driver<'_> {
         }
     }
 
+    /// The nodes that hold the keys.
+    fn replicas(&self) -> Vec<String> {
+        let nodes = self.run.scenario.with_keys(&self.service.names());
+        crate::verdict::replicas(&nodes, &self.guarantees, &self.monitor.samples())
+    }
+
     fn range_options(&self) -> RangeOptions {
         RangeOptions {
             timeout: self.run.scenario.workload.timeout.0,
@@ -299,7 +305,7 @@ impl Driver<'_> {
             answers: Arc::new(move |answer| sink.answer(answer)),
             shape: self.monitor.load_shape().clone(),
         };
-        let nodes = self.service.nodes.iter();
+        let nodes = self.service.for_clients.iter();
         let own_names = &self.service.own_names;
         // Nodes name the leader as they call it themselves.
         let nodes: Vec<(String, String)> = nodes
@@ -364,7 +370,11 @@ fn connect_with(
     service: &Service,
     options: ClientOptions,
 ) -> Result<Client, Failure> {
-    let endpoints: Vec<&str> = service.nodes.iter().map(|node| node.endpoint.as_str()).collect();
+    let endpoints: Vec<&str> = service
+        .for_clients
+        .iter()
+        .map(|node| node.endpoint.as_str())
+        .collect();
     Ok(Client::of(target, &endpoints, options)?)
 }
 
@@ -381,7 +391,7 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
         // Only reads from all nodes can reveal that one of them is behind.
         read_route: (reads == Reads::Serializable).then_some(Route::RoundRobin),
         reads,
-        names: service.names(),
+        names: service.for_clients.iter().map(|node| node.id.clone()).collect(),
         security: service.security.clone(),
         ..ClientOptions::default()
     }

@@ -28,7 +28,7 @@ pub(super) fn clients(scenario: &Scenario, service: &Service) -> Result<Vec<(Str
     } else {
         Reads::Linearizable
     };
-    let clients = service.nodes.iter().map(|node| {
+    let clients = service.for_clients.iter().map(|node| {
         let client = node_client(scenario, service, node, service.target.clone(), reads)?;
         Ok((node.id.clone(), client))
     });
@@ -107,7 +107,10 @@ impl Driver<'_> {
         // The next wait reports a client that cannot be made.
         let mut late = clients(self.run.scenario, &self.service).unwrap_or_default();
         late.retain(|(node, _)| suspects.contains(node));
-        let (seen, nodes) = (self.ask_for_last_write(&late).await, self.service.nodes.len());
+        let (seen, nodes) = (
+            self.ask_for_last_write(&late).await,
+            self.service.for_clients.len(),
+        );
         // In some stores, sound followers answer no reads.
         let is_out =
             |response| response == Response::Gone || (response == Response::Silent && self.serving == nodes);
@@ -128,7 +131,7 @@ impl Driver<'_> {
     ) -> Result<NodeReads, Failure> {
         let scenario = self.run.scenario;
         let mut reads = NodeReads {
-            nodes: self.service.nodes.len(),
+            nodes: self.service.for_clients.len(),
             serving: self.serving,
             serves_anywhere: self.service.serves_anywhere,
             damaged: self

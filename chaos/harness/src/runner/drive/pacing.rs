@@ -36,9 +36,8 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
         .file()
         .filter(|_| scenario.measures_deadlines())
     else {
-        let waits = scenario.episodes.is_empty()
-            && has_writes(scenario)
-            && awaits_recovery(scenario, &scenario.expand());
+        let waits =
+            !scenario.has_steps() && has_writes(scenario) && awaits_recovery(scenario, &scenario.expand());
         let deadline = written(within).unwrap_or(Deadline::new(
             Duration::from_nanos(TRAFFIC_PATIENCE),
             Basis::Scenario,

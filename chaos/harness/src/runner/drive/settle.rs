@@ -14,7 +14,7 @@ use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
 use crate::testbed::{Processes, Testbed};
 use crate::verdict::agreement::Comparison;
-use crate::verdict::{CONVERGE_TIMEOUT, RunRecord, have_converged, replicas};
+use crate::verdict::{CONVERGE_TIMEOUT, RunRecord, have_converged};
 
 /// The final reads end after this time without an answer. Keys that are not read by then stay unread.
 pub(super) const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
@@ -215,7 +215,7 @@ impl Driver<'_> {
         let within = record.convergence_limit(self.run.scenario);
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
-        let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
+        let names = self.replicas();
         let names = record.awaited(testbed.damage().sound(&names));
         let mut writes_left = WRITES_PER_DIGEST;
         // The reference store always has a digest.

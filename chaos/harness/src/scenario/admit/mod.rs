@@ -202,6 +202,9 @@ fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &Extern
         scenario.cluster.nodes.value as usize,
     );
     let info = store.info();
+    if !store.kinds().is_empty() {
+        return vec![Refusal::KindsOnExternalHosts];
+    }
     let other_size = place.hosts().filter(|hosts| *hosts != nodes);
     let ports = external.ports(&info.usual_ports()).len();
     let refusals = [

@@ -23,6 +23,16 @@ pub(crate) fn admit_here(
     if refusals.is_empty() {
         refusals.extend(scenario.missing_program().map(Refusal::NoProgram));
     }
+    if place.is_none() {
+        let mut directories = scenario
+            .relaunches()
+            .filter_map(|(relaunch, _)| relaunch.programs);
+        refusals.extend(
+            directories
+                .find(|directory| !directory.is_dir())
+                .map(Refusal::NoDirectory),
+        );
+    }
     if scenario.is_drill() {
         refusals.extend(shortage(scenario, engine, hosts::proc::memory::limit()).map(Refusal::Memory));
         return refusals;

@@ -39,12 +39,16 @@ pub(crate) enum Refusal {
     },
     /// The place names so many ports for each node of an external cluster.
     WrongPorts(Store, usize),
+    /// An agent looks for all ports of a store on its host.
+    KindsOnExternalHosts,
     /// A URL cannot be combined with this.
     UrlWith(&'static str),
     /// The owner of the cluster at a URL has not agreed.
     NoConsent,
     /// A command of a fault has this program, which is not installed.
     NoProgram(String),
+    /// The programs of an upgrade are to be here.
+    NoDirectory(std::path::PathBuf),
     /// The simulator cannot do this.
     NeedsProcesses(Need),
     /// The option is only for this engine.
@@ -168,6 +172,14 @@ impl Refusal {
             Refusal::UrlWith(what) => (
                 format!("a URL cannot be combined with {what}"),
                 "leave one of them out",
+            ),
+            Refusal::KindsOnExternalHosts => (
+                "an external cluster with `kinds` cannot be tested with --on".to_owned(),
+                "name it by its URL, as in `chaos drill my-store.yaml@HOST:PORT`",
+            ),
+            Refusal::NoDirectory(path) => (
+                format!("{} is no directory", path.display()),
+                "name the one that has the programs of the other release",
             ),
             Refusal::NoConsent => (
                 "this writes to a running cluster, and all its users would feel the faults".to_owned(),

@@ -85,14 +85,7 @@ impl Scope<'_> {
             let mut timing = (times.map(|time| time.location()))
                 .chain(step.triggers().map(Spanned::location))
                 .chain(step.relations().map(|(_, id)| id.location()));
-            if episodes.is_empty() {
-                let note = "add `episodes`, or move it to `faults`, with `at` and `for`";
-                return self.error(
-                    place,
-                    "the background lasts as long as the episodes, and there are none",
-                    note,
-                );
-            } else if let Some(place) = timing.next() {
+            if let Some(place) = timing.next() {
                 let note = "allowed: the fields of its kind, `target` and `between`; a step with times belongs in an episode";
                 self.error(
                     place,
@@ -102,6 +95,12 @@ impl Scope<'_> {
             } else if !step.kind.is_lasting() {
                 let message = format!("`{}` has no duration, so it cannot stay in force", fault.name());
                 self.error(place, message, "move it into an episode");
+            } else if step.kind.keeps_from_serving() && episodes.is_empty() {
+                self.error(
+                    place,
+                    "this fault keeps a node from serving for the whole run",
+                    "move it to `faults`, with `at` and `for`",
+                );
             } else if step.kind.keeps_from_serving() && episodes.iter().any(|episode| episode.wait) {
                 let message =
                     "this fault keeps a node from serving, and the episodes would wait for that in vain";

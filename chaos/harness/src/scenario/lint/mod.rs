@@ -32,6 +32,8 @@ pub(super) fn problems(scenario: &Scenario) -> Vec<Problem> {
     if let Some(limits) = &scenario.checks.latency {
         super::latency::check_limits(limits, &mut problems);
     }
+    super::kinds::check(scenario, &mut problems);
+    super::upgrade::check(scenario, &mut problems);
     check_random(scenario, &mut problems);
     for fault in scenario.faults.iter() {
         faults::check_fault(scenario, fault, &mut problems);

@@ -67,7 +67,12 @@ impl Processes {
             id: node.name().to_owned(),
             endpoint: endpoint.clone(),
         });
+        let for_clients = nodes
+            .clone()
+            .enumerate()
+            .filter(|(node, _)| self.cluster.takes_clients(*node));
         Service {
+            for_clients: for_clients.map(|(_, node)| node).collect(),
             nodes: nodes.collect(),
             own_names: self.cluster.names().clone(),
             target: self.cluster.target(),

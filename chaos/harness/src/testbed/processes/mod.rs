@@ -23,6 +23,7 @@ mod relocation;
 mod removal;
 mod requests;
 mod traced;
+mod upgrade;
 mod user_commands;
 
 use std::collections::BTreeMap;
@@ -43,6 +44,7 @@ use super::{
 };
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
+use crate::node::Relaunch;
 use crate::syntax::{Drift, FileEvent, Jump};
 use backup::Backup;
 use clocks::ClockFault;
@@ -296,6 +298,10 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         self.cluster.nodes()[node].name().to_owned()
     }
 
+    fn kind_of(&self, node: usize) -> Option<&'static str> {
+        self.cluster.kind_of(node)
+    }
+
     fn next_name(&self) -> String {
         self.cluster.next_newcomer()
     }
@@ -350,6 +356,10 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         let started = process::start(&mut self.cluster, injection.nodes, &self.monitor).await;
         self.proofs.conclude(self.clock, injection, started).await?;
         self.check_restarts(injection.nodes).await
+    }
+
+    async fn reconfigure(&mut self, relaunch: &Relaunch, injection: &mut Injection<'_>) -> Result {
+        upgrade::reconfigure(&mut self.cluster, relaunch, injection).await
     }
 
     async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result {

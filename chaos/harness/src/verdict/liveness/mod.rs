@@ -189,6 +189,10 @@ impl<'a> Facts<'a> {
         limit: Nanos,
     ) -> TimedCheck {
         let met = match needs {
+            Needs::Majority if !self.scenario.kinds().is_empty() => {
+                "enough nodes of each kind were available".to_owned()
+            }
+            Needs::Majority if self.scenario.is_drill() => "no fault was in force".to_owned(),
             Needs::Majority => "the same majority was available".to_owned(),
             Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),

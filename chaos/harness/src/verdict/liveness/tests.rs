@@ -25,6 +25,7 @@ pub(super) fn action(fault: &str) -> Fault {
 
 pub(super) fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFault) {
     let planned = PlannedFault {
+        of: None,
         at: Duration::from_nanos(at),
         when: None,
         until: None,

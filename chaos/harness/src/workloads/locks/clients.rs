@@ -39,7 +39,7 @@ pub(super) fn start(locks: &Locks, mut launch: Launch<'_, LockOperation>) {
         };
         let client = Client {
             number,
-            nodes: Roaming::new(&service.nodes, number, connect),
+            nodes: Roaming::new(service, number, connect),
             options: options.clone(),
             abandons: Quota::new(locks.abandon.0.into(), number),
             renews: Quota::new(locks.renew(plan), number),

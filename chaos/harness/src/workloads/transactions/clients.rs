@@ -50,7 +50,7 @@ pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>
     };
     let client = |number: u32| Client {
         process: number.into(),
-        nodes: Roaming::new(&start.service.nodes, number, connect),
+        nodes: Roaming::new(start.service, number, connect),
         errors_left: 0,
         timeout: options.timeout,
         shared: Arc::clone(&shared),

@@ -87,6 +87,10 @@ impl Observation {
                     with_token(security, &|token| client.credential(token)),
                 ),
                 command: LeaderCommand::of(launcher, plan, node),
+                has_port: launcher
+                    .file
+                    .ports_of(node)
+                    .contains(&observed_port(launcher.file)),
                 observation: self.clone(),
             })
         };
@@ -128,11 +132,16 @@ struct NodeObserver {
     client: Arc<dyn Target>,
     connection: NodeConnection,
     command: Option<LeaderCommand>,
+    /// Whether the node's kind has the port at which nodes are asked.
+    has_port: bool,
     observation: Observation,
 }
 
 impl NodeObserver {
     async fn report(&self) -> Option<NodeReport> {
+        if !self.has_port {
+            return Some(NodeReport::default());
+        }
         let body = self.connection.status_body(RESPONSE_TIMEOUT).await.ok()?;
         if self.file.client.builtin.is_none() {
             return NodeReport::decode(&body).ok();
@@ -150,6 +159,10 @@ impl NodeObserver {
 }
 
 impl Observer for NodeObserver {
+    fn asks_node(&self) -> bool {
+        self.has_port
+    }
+
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             let mut report = self.report().await?;

@@ -78,6 +78,16 @@ impl Installed {
             .ok_or(LocalError::NotInstalled { name, package })
     }
 
+    /// The same, with a directory that is searched first.
+    pub(crate) fn preferring(&self, directory: Option<&Path>) -> Installed {
+        let others = self.search_path.iter().flat_map(std::env::split_paths);
+        let joined = std::env::join_paths(directory.map(Path::to_owned).into_iter().chain(others));
+        Installed {
+            search_path: joined.ok().or_else(|| self.search_path.clone()),
+            ..self.clone()
+        }
+    }
+
     /// The search path for programs, in the format of `PATH`.
     pub(crate) fn search_path(&self) -> Option<&OsStr> {
         self.search_path.as_deref()

@@ -70,8 +70,8 @@ pub struct StartOrder {
     pub nodes: usize,
     /// Whether the nodes have to be prepared.
     pub prepares: bool,
-    /// Whether each node starts only when the one before is ready.
-    pub in_turn: bool,
+    /// The numbers of nodes that start together. Each group starts when the one before is ready.
+    pub groups: Vec<usize>,
     /// The parts of the set-up, each as its node and its number.
     pub setup: Vec<(usize, usize)>,
     /// The time for each step.
@@ -105,7 +105,7 @@ impl StartOrder {
         StartOrder {
             nodes,
             prepares: false,
-            in_turn: false,
+            groups: vec![nodes],
             setup: Vec::new(),
             limit: Duration::ZERO,
         }
@@ -119,7 +119,10 @@ impl StartOrder {
                 nodes.prepare(node).await?;
             }
         }
-        for together in all.chunks(if self.in_turn { 1 } else { self.nodes.max(1) }) {
+        let mut later = &all[..];
+        for &size in &self.groups {
+            let together;
+            (together, later) = later.split_at(size);
             for &node in together {
                 nodes.start(node).await?;
             }
@@ -226,7 +229,7 @@ mod tests {
         let order = |part| StartOrder {
             nodes: 2,
             prepares: true,
-            in_turn: true,
+            groups: vec![1; 2],
             setup: vec![(1, part)],
             limit: Duration::from_secs(3),
         };

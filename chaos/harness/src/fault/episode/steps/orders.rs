@@ -110,6 +110,7 @@ impl Steps {
             kind.limit_to_two_sides();
         }
         PlannedFault {
+            of: None,
             at,
             length,
             when: None,

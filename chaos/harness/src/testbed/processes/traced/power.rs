@@ -68,7 +68,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
         // The effect of an aimed cut is its moment.
         cut.conclude(blind.as_deref().filter(|_| !is_aimed), injection);
-        injection.model = Some(model);
+        injection.remark = Some(format!("{model} model"));
         self.errors.models.insert(model.to_string());
         killed
     }

@@ -1,0 +1,1 @@
+../../clients/whitewater.py
