@@ -251,7 +251,7 @@ install_examples() {
     install_tarantool
     python_tool pysyncobj 0.3.17
     python_tool pymongo 4.20.3
-    conda_tool mongod mongodb=8.0.23
+    conda_tool 'mongod mongos' mongodb=8.0.23
     conda_tool consul consul=1.7.3
     conda_tool 'erl escript epmd' rabbitmq-server=4.2.5
     export ERL_LIBS=$tools/conda/rabbitmq-server-4.2.5/lib/rabbitmq/plugins
@@ -340,5 +340,5 @@ prepare_controls() {
 # The ignored tests that `.ci/run` has, and that `.ci/release` leaves out. Their stores have each kind of client: built in, declared HTTP,
 # and a program.
 # shellcheck disable=SC2034 # for the scripts that read this file
-declare -r SSH_TEST_OF_RUN=places::a_scenario_passes_on_hosts STORE_TESTS_OF_RUN=(etcd::etcd_survives_the_loss_of_its_leader
+declare -r SSH_TEST_OF_RUN=places::a_scenario_passes_on_hosts STORE_TESTS_OF_RUN=(drills::redis etcd::etcd_survives_the_loss_of_its_leader
     planted_losses::etcd planted_losses::redis settings::redis own_store::etcd_http:: own_store::programs::runs::tarantool)

@@ -118,6 +118,9 @@ stores:
     with: { w: majority, read: linearizable }
     refuse: [*forgets]
 
+  - target: examples/stores/mongodb-sharded/mongodb-sharded.yaml
+    refuse: [*forgets]
+
   - target: examples/stores/pysyncobj/pysyncobj.yaml
     with: { reads: log }
     refuse:

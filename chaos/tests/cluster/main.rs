@@ -9,6 +9,7 @@
 mod runs;
 
 mod compat;
+mod drills;
 mod end_to_end;
 mod episodes;
 mod etcd;
@@ -31,3 +32,4 @@ mod traced;
 mod transactions;
 mod unplugged;
 mod up;
+mod user_commands;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use engine::run_data::RunData;
 use reports::record::{
-    EndpointLoad, Lag, Load, Nanos, Percentiles, ProcessRole, Resources, Run, ThresholdResult,
+    EndpointLoad, HISTORY_FILE, Lag, Load, Nanos, Percentiles, ProcessRole, Resources, Run, ThresholdResult,
     ThresholdVerdict,
 };
 use reports::statistic::{self, Output};
@@ -30,6 +30,7 @@ pub(super) fn text(finished: &RunSummary<'_>, verbose: bool, color: ColorMode) -
     } else {
         judged.brief_summary_in(color, &remarks(finished.data))
     };
+    text.extend(failover(&finished.data.load, finished.folder));
     text += &format!("  record: {}\n", finished.folder.display());
     if let Some(page) = finished.page {
         text += &format!("  page:   {}\n", page.display());
@@ -71,6 +72,28 @@ pub(super) fn details(run: &Run, data: Option<&RunData>) -> Vec<String> {
     lines.extend(data.and_then(ended_early));
     lines.extend(load.thresholds.iter().map(threshold));
     lines
+}
+
+/// A hint if the load seems to have met a failover, in which a store may lose writes without an error.
+fn failover(load: &Load, folder: &Path) -> Option<String> {
+    let serving = load.endpoints.iter().filter(|endpoint| endpoint.ok > 0).count();
+    let has_moved = load.counts.failed + load.counts.unknown + load.redirects + load.retries > 0;
+    let sign = if load.terms.len() > 1 {
+        format!("the load met {} terms", load.terms.len())
+    } else if serving > 1 && has_moved {
+        format!("requests moved between {serving} nodes")
+    } else {
+        return None;
+    };
+    let check = record::format::command(&["chaos", "check", &folder.to_string_lossy()].map(str::to_owned));
+    let history = if folder.join(HISTORY_FILE).exists() {
+        format!("`{check}` checks this history, and ")
+    } else {
+        String::new()
+    };
+    Some(format!(
+        "  {sign}, as in a failover; loadgen does not look for lost writes: {history}`chaos drill` counts them\n"
+    ))
 }
 
 fn ended_early(data: &RunData) -> Option<String> {

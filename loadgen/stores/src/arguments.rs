@@ -140,12 +140,12 @@ pub fn masked(arguments: &[OsString]) -> Vec<OsString> {
     let one = |(at, argument): (usize, &OsString)| {
         let text = argument.to_string_lossy();
         let masked = match text.split_once('=') {
-            _ if follows(arguments, at, &TARGET_OPTIONS) => mask(&text),
+            _ if is_target(arguments, at) => mask(&text),
             Some((option, value)) if TARGET_OPTIONS.contains(&option) => format!("{option}={}", mask(value)),
             _ if follows(arguments, at, &TEXT_OPTIONS) => return argument.clone(),
             Some((option, _)) if TEXT_OPTIONS.contains(&option) => return argument.clone(),
             _ if follows_secret_flag(arguments, at) => mask_node_argument(&text),
-            _ => mask_text(&text),
+            _ => mask_text(&masked_command_word(arguments, at).unwrap_or_else(|| text.to_string())),
         };
         if masked == text {
             argument.clone()
@@ -191,7 +191,27 @@ fn is_stray_url(arguments: &[OsString], at: usize) -> bool {
     let is_url = text
         .split_once("://")
         .is_some_and(|(before, _)| !before.contains('='));
-    is_url && !follows(arguments, at, &TARGET_OPTIONS) && !follows(arguments, at, &URL_OPTIONS)
+    is_url && !is_drill(arguments) && !is_target(arguments, at) && !follows(arguments, at, &URL_OPTIONS)
+}
+
+/// Whether the subcommand is the one that takes its target without an option, and a command after `--`.
+fn is_drill(arguments: &[OsString]) -> bool {
+    arguments.get(1).is_some_and(|subcommand| subcommand == "drill")
+}
+
+fn is_target(arguments: &[OsString], at: usize) -> bool {
+    let is_operand = |argument: &OsString| !argument.as_bytes().starts_with(b"-");
+    follows(arguments, at, &TARGET_OPTIONS) || (is_drill(arguments) && at == 2 && is_operand(&arguments[at]))
+}
+
+/// A word of the command of a drill without its secret, as in `-- ctl --password word`.
+fn masked_command_word(arguments: &[OsString], at: usize) -> Option<String> {
+    let is_in_command = is_drill(arguments) && arguments[..at].iter().any(|argument| argument == "--");
+    let pair = arguments.get(at.checked_sub(1)?..=at).filter(|_| is_in_command)?;
+    mask_options(&Vec::from_iter(
+        pair.iter().map(|word| word.to_string_lossy().into_owned()),
+    ))
+    .pop()
 }
 
 fn follows(arguments: &[OsString], at: usize, options: &[&str]) -> bool {
@@ -206,6 +226,14 @@ mod tests {
     fn a_text_that_looks_like_a_secret_stays_as_it_is() {
         let texts = ["run", "--key-prefix", "cache://tenant:blue/", "--name=token=a"].map(OsString::from);
         assert_eq!(masked(&texts), texts);
+    }
+
+    #[test]
+    fn a_drill_gets_the_secrets_of_its_url_and_its_command_but_does_not_show_them() {
+        let words = |line: &str| Vec::from_iter(line.split(' ').map(OsString::from));
+        let line = "chaos drill redis://:WORD@a --allow-faults -- ctl --password WORD https://me:WORD@b";
+        assert_eq!(masked(&words(line)), words(&line.replace("WORD", MASK)));
+        assert!(!is_stray_url(&words(line), 2) && !is_stray_url(&words(line), 8));
     }
 
     #[test]

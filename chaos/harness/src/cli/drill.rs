@@ -87,7 +87,7 @@ pub(super) struct DrillArgs {
     /// Demand every check: an anomaly fails the drill even if the manual of the store allows it.
     #[arg(long, help_heading = "Load and checks")]
     strict: bool,
-    /// The time in which a write has to succeed after each fault [default: 60s, or more if the store is slow].
+    /// The time in which a write has to succeed after each fault  [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = scale_args::duration, help_heading = "Load and checks")]
     recovers_within: Option<Span>,
     /// A setting of the client, or one that decides the guarantees, such as synchronous_mode=true; may be repeated.

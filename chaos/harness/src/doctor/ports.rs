@@ -151,10 +151,12 @@ impl PortWatch {
             .nodes
             .iter()
             .zip(&seen)
-            .filter(|(_, listeners)| !listeners.is_empty());
-        let mut all = started.flat_map(|(node, listeners)| {
-            let ports = node.ports.iter().zip(&declared);
-            ports.map(move |(number, port)| (node, listeners, *number, port))
+            .enumerate()
+            .filter(|(_, (_, listeners))| !listeners.is_empty());
+        let declared = &declared;
+        let mut all = started.flat_map(|(number, (node, listeners))| {
+            let ports = watched.file.ports_of(number).into_iter();
+            ports.map(move |port| (node, listeners, node.ports[port], &declared[port]))
         });
         let (node, _, number, port) = all.find(|(node, listeners, number, port)| {
             let fits = |one: &Listener| {

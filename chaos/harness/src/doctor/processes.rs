@@ -49,14 +49,47 @@ impl Examination<'_> {
 
         self.session.find_readers(&write).await?;
         self.apply(Action::Kill, &[node]).await?;
-        if let Some(survivor) = pids.into_iter().find(|pid| ProcessStat::of(*pid).is_some()) {
-            return Err(Finding::new(format!(
-                "process {survivor} has survived the kill of its node"
-            )));
-        }
+        confirm_ended(&pids)?;
         self.confirm_silence(node, "killed", &write).await?;
         self.tell.passed(format!("kill ends {processes}"));
-        self.restart(node, &write, serves).await
+        self.restart(node, &write, serves).await?;
+        self.check_kinds_without_clients(&write).await
+    }
+
+    /// Kills and restarts one node of each kind that no client reaches.
+    async fn check_kinds_without_clients(&mut self, write: &Attempt) -> Result<(), Finding> {
+        let caller = self.session.caller.clone();
+        for kind in caller.file.kinds.iter() {
+            let node = kind.members().end - 1;
+            if caller.file.takes_clients(node) {
+                continue;
+            }
+            let pids = self.testbed.cluster().nodes()[node].shared_pid().processes();
+            self.apply(Action::Kill, &[node]).await?;
+            confirm_ended(&pids)?;
+            self.warn_of_empty_directory(node);
+            self.apply(Action::Restart, &[node]).await?;
+            self.session.await_effect(write, &[None]).await?;
+            let (name, kind) = (caller.name(node), &kind.name);
+            self.tell.passed(format!(
+                "{name} of the kind `{kind}` was killed and has restarted, and the cluster has its data"
+            ));
+        }
+        Ok(())
+    }
+
+    fn warn_of_empty_directory(&mut self, node: usize) {
+        let (caller, plan) = (&self.session.caller, self.testbed.cluster().shared_plan());
+        let is_empty =
+            std::fs::read_dir(&plan.seats[node].data).map_or(true, |mut files| files.next().is_none());
+        if is_empty && caller.file.stores_keys(node) {
+            let (_, place) = start::commands(self.launcher, plan, node, false);
+            let finding = Finding::new(format!("{} has kept nothing in `{{data}}`", caller.name(node)));
+            self.tell.warning(finding.at(caller.file, place).advice(
+                "if the store has a data directory, make it `{data}`: otherwise nodes and runs may share their data.\n\
+                 If it has none, it loses its data when all nodes are killed",
+            ));
+        }
     }
 
     /// Checks that a paused or killed node answers no read. An answer would come from outside of the node.
@@ -81,12 +114,7 @@ impl Examination<'_> {
         );
         let (file, name) = (caller.file, caller.name(node));
         let (command, place) = start::commands(self.launcher, &plan, node, false);
-        if std::fs::read_dir(&plan.seats[node].data).map_or(true, |mut files| files.next().is_none()) {
-            self.tell.warning(Finding::new(format!("{name} has kept nothing in `{{data}}`")).at(file, place).advice(
-                "if the store has a data directory, make it `{data}`: otherwise nodes and runs may share their data.\n\
-                 If it has none, it loses its data when all nodes are killed",
-            ));
-        }
+        self.warn_of_empty_directory(node);
         self.tell.exchange(vec![command.clone()]);
         let began = Instant::now();
         self.apply(Action::Restart, &[node]).await?;
@@ -130,5 +158,14 @@ impl Examination<'_> {
     /// Whether a node that had a status has none now.
     async fn is_without_status(&mut self, node: usize) -> bool {
         self.observed.contains(&node) && self.observers.sample().await[node].is_none()
+    }
+}
+
+fn confirm_ended(pids: &[u32]) -> Result<(), Finding> {
+    match pids.iter().find(|pid| ProcessStat::of(**pid).is_some()) {
+        Some(survivor) => Err(Finding::new(format!(
+            "process {survivor} has survived the kill of its node"
+        ))),
+        None => Ok(()),
     }
 }

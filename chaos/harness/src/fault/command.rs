@@ -235,10 +235,19 @@ impl FaultKind for Command {
 
     fn describe(&self, _target: &str) -> String {
         let mut words = self.run.masked();
-        let Some(program) = words.first_mut() else {
+        if words.is_empty() {
             return "by hand".to_owned();
-        };
-        *program = program.rsplit('/').next().unwrap_or_default().to_owned();
+        }
+        for (at, word) in words.iter_mut().enumerate() {
+            if at == 0 || word.starts_with('/') {
+                *word = word
+                    .trim_end_matches('/')
+                    .rsplit('/')
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned();
+            }
+        }
         let line = reports::printable(&record::format::command(&words));
         let characters = Vec::from_iter(line.chars());
         if characters.len() <= LABEL_CHARACTERS_MAX {

@@ -38,6 +38,8 @@ pub(crate) enum Basis {
         took: Duration,
     },
     NeedNotAgree,
+    /// The run has not seen the cluster start.
+    RunningCluster,
 }
 
 /// What a run has timed. Only stored runs have another step than the start.
@@ -54,15 +56,19 @@ impl Deadline {
         Deadline { limit, basis }
     }
 
-    /// The deadline for a cluster that has taken `start` until its first write.
-    pub(crate) fn measured(start: Duration, failover_time: Option<Duration>) -> Deadline {
-        let limit = Duration::from_secs((start * MEASURED_FACTOR).as_secs()).max(MEASURED_MIN);
+    /// The deadline for a cluster that has taken `start` until its first write; `None` if it was running already.
+    pub(crate) fn measured(start: Option<Duration>, failover_time: Option<Duration>) -> Deadline {
+        let limit =
+            Duration::from_secs((start.unwrap_or_default() * MEASURED_FACTOR).as_secs()).max(MEASURED_MIN);
         let failovers = failover_time.unwrap_or_default() * FAILOVERS_PER_DEADLINE;
         if failovers > limit {
             return Deadline::new(failovers, Basis::FailoverTime);
         }
-        let (step, took) = (TimedStep::Start, start);
-        Deadline::new(limit, Basis::Slowest { step, took })
+        let step = TimedStep::Start;
+        Deadline::new(
+            limit,
+            start.map_or(Basis::RunningCluster, |took| Basis::Slowest { step, took }),
+        )
     }
 
     /// Whether a step after the first fault has raised this deadline of a stored run.
@@ -81,6 +87,7 @@ impl fmt::Display for Deadline {
             Basis::GivenAfterRun => write!(f, "{limit}, as given after the run"),
             Basis::FailoverTime => write!(f, "{limit}: {FAILOVERS_PER_DEADLINE} times the failover time"),
             Basis::NeedNotAgree => write!(f, "{seconds} s, since the nodes need not agree"),
+            Basis::RunningCluster => write!(f, "{seconds} s, the default for a running cluster"),
             Basis::Slowest { took, .. } => write!(
                 f,
                 "{seconds} s: {MEASURED_FACTOR} times the {:.1} s that the cluster took to start, and at least {} s",
@@ -103,8 +110,10 @@ mod tests {
             (21, Some(1), 84),
             (21, Some(5), 100),
         ] {
-            let deadline =
-                Deadline::measured(Duration::from_secs(start), failover_time.map(Duration::from_secs));
+            let deadline = Deadline::measured(
+                Some(Duration::from_secs(start)),
+                failover_time.map(Duration::from_secs),
+            );
             assert_eq!(deadline.limit.as_secs(), limit, "{deadline}");
             assert!(!deadline.was_raised());
         }

@@ -263,7 +263,7 @@ mod tests {
 
     #[test]
     fn the_load_goes_on_until_the_store_has_recovered_or_is_late() {
-        let pacer = Pacer::new(Deadline::measured(std::time::Duration::ZERO, None));
+        let pacer = Pacer::new(Deadline::measured(Some(std::time::Duration::ZERO), None));
         let write = |at: Nanos| {
             for kind in [EventKind::Invoke, EventKind::Ok] {
                 pacer.follow(&Event::bare(

@@ -102,7 +102,10 @@ impl Scenario {
 
     /// The deadline if none is written, for a cluster that has taken `start` until its first write.
     pub(crate) fn measured_deadline(&self, start: Duration) -> Deadline {
-        Deadline::measured(start, self.failover_time.map(|time| time.0))
+        Deadline::measured(
+            (!self.is_drill()).then_some(start),
+            self.failover_time.map(|time| time.0),
+        )
     }
 
     /// What a run waits for from the store; `None` if the scenario has neither episodes nor a deadline for recoveries.

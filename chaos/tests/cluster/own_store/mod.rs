@@ -5,11 +5,13 @@ mod commands;
 mod doctor;
 mod etcd_http;
 mod faults;
+mod kinds;
 mod launch;
 mod pace;
 mod programs;
 mod secrets;
 mod topology;
+mod upgrades;
 mod variant;
 mod verdicts;
 

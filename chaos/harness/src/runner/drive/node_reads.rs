@@ -130,9 +130,11 @@ impl Driver<'_> {
         record: &RunRecord,
     ) -> Result<NodeReads, Failure> {
         let scenario = self.run.scenario;
+        let (mut clients, mut previous) = (clients(scenario, &self.service)?, None);
+        clients.retain(|(node, _)| !(scenario.is_drill() && record.overdue_nodes.contains(node)));
         let mut reads = NodeReads {
             nodes: self.service.for_clients.len(),
-            serving: self.serving,
+            serving: self.serving.min(clients.len()),
             serves_anywhere: self.service.serves_anywhere,
             damaged: self
                 .service
@@ -145,10 +147,12 @@ impl Driver<'_> {
             unread: Vec::new(),
         };
         let (timeout, must_agree) = (reads.timeout(scenario, record), record.must_agree(scenario));
-        let (clients, mut previous) = (clients(scenario, &self.service)?, None);
         loop {
             let began = since.elapsed();
-            let mut seen = vec![self.ask_for_last_write(&clients).await];
+            let mut seen = vec![KeyResponses {
+                serving: reads.serving,
+                ..self.ask_for_last_write(&clients).await
+            }];
             for (key, &serving) in self.keys.shard_probes().iter().zip(&self.serving_shards) {
                 if !reads.suffice(&seen, must_agree) {
                     break;
@@ -156,7 +160,7 @@ impl Driver<'_> {
                 let responses = ask_all(&clients, key).await;
                 seen.push(KeyResponses {
                     shard_key: Some(key.clone()),
-                    serving,
+                    serving: serving.min(clients.len()),
                     responses,
                 });
             }

@@ -255,3 +255,25 @@ fn kill_and_pass(cluster: &Cluster, target: &str) {
     cluster.exits_with(0, USER, &run);
     wait_until_added_containers_end(cluster);
 }
+
+#[test]
+#[ignore = "needs root and the programs of Kubernetes, which kubernetes/cluster.sh lists"]
+fn a_drill_passes_the_deletion_of_the_pod_that_leads_etcd() {
+    let cluster = Cluster::start();
+    cluster.write("etcd.yaml", include_str!("etcd.yaml"));
+    cluster.run("kubectl create namespace demo\nkubectl --namespace demo apply -f etcd.yaml");
+    cluster.wait_until_silent(
+        "kubectl --namespace demo wait --for condition=Ready pods etcd-0 etcd-1 etcd-2 > /dev/null",
+    );
+    // The new pod has a new address, which the cluster's name server knows.
+    cluster.write(
+        "resolv.conf",
+        "nameserver 10.78.0.1\nsearch demo.svc.cluster.local\n",
+    );
+    let printed = cluster.run(
+        "mount --bind resolv.conf /etc/resolv.conf\n\
+         chaos drill etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd --allow-faults --times 2 --rate 100 --pause 15s --out drill -- \
+         kubectl --namespace demo delete pod 'etcd-{leader.ordinal}'",
+    );
+    assert!(printed.contains("2 of 2 took effect"), "{printed}");
+}

@@ -1,0 +1,143 @@
+//! `chaos drill` on real servers with TLS and a password, as a user without privileges. `servers.sh` starts them as their owner would.
+
+use std::fs;
+use std::os::unix::fs::chown;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+use reports::record::CheckStatus;
+
+use crate::runs::{Scratch, assert_judged_alike, faults, printed};
+
+const NOBODY: u32 = 65534;
+const PASSWORD: &str = "only-for-tests";
+/// `drill ARGUMENT…` and `keys`, which prints how many keys the servers of Redis have.
+const FUNCTIONS: &str = r#"
+drill() { ./chaos drill "$URL" --allow-faults --out run "$@"; }
+keys() { echo "keys: $(for port in $P1 $P2 $P3; do ./cli "$port" dbsize; done | xargs)"; }
+"#;
+
+/// Runs a script beside the servers of a store. It has to end with this exit code, and to leave the password nowhere.
+#[track_caller]
+fn beside(store: &str, code: i32, script: &str) -> (Scratch, String) {
+    let scratch = Scratch::new();
+    let folder = scratch.folder.path();
+    // The user may be unable to enter the checkout.
+    fs::copy(env!("CARGO_BIN_EXE_chaos"), folder.join("chaos")).unwrap();
+    fs::write(folder.join("servers.sh"), include_str!("servers.sh")).unwrap();
+    let script = format!("{FUNCTIONS}trap '! grep -rs \"$PASSWORD\" run' EXIT\n{script}");
+    let mut command = Command::new("bash");
+    command
+        .args(["servers.sh", store, &script])
+        .current_dir(folder)
+        .stdin(Stdio::null());
+    command
+        .env("HOME", folder)
+        .env("PATH", "/usr/sbin:/usr/bin:/bin")
+        .env_remove("GITHUB_STEP_SUMMARY");
+    if nix::unistd::geteuid().is_root() {
+        chown(folder, Some(NOBODY), Some(NOBODY)).unwrap();
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    let printed = printed(&command.output().unwrap(), code);
+    assert!(!printed.contains(PASSWORD), "{printed}");
+    if scratch.out().join("verdict.json").is_file() {
+        assert_judged_alike(&scratch.out());
+    }
+    (scratch, printed)
+}
+
+#[track_caller]
+fn assert_passed(scratch: &Scratch, checks: &[&str]) {
+    for check in checks
+        .iter()
+        .chain(&["lost_writes", "linearizable", "faults_effective"])
+    {
+        assert_eq!(scratch.status_of(check), CheckStatus::Pass, "{check}");
+    }
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_loses_writes_in_a_failover_by_sentinel_and_keeps_no_key_of_the_drill() {
+    let script = "./cli $P1 set mine 1\ndrill --pause 12s -- ./cli $P4 sentinel failover main\nkeys";
+    let (scratch, printed) = beside("redis", 0, script);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::NotPromised);
+    assert!(
+        printed.contains("the failover from n1") && printed.contains("keys: 1 1 1"),
+        "{printed}"
+    );
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_fails_a_drill_by_hand_in_which_its_data_is_flushed() {
+    let script = "set -m\n./chaos drill \"$URL\" --allow-faults --out run &\n\
+                  until [ \"$(./cli $P1 dbsize)\" -gt 100 ]; do sleep 0.1; done\n./cli $P1 flushall\n\
+                  until [ \"$(./cli $P1 dbsize)\" -gt 20 ]; do sleep 0.1; done\nkill -INT $!\nwait $!";
+    let (scratch, _) = beside("redis", 1, script);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Fail);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_is_not_blamed_for_a_replica_that_the_command_has_ended_for_good() {
+    let (scratch, printed) = beside(
+        "redis",
+        0,
+        "drill --pause 3s -- ./cli {follower.port} shutdown nosave",
+    );
+    assert_passed(&scratch, &[]);
+    assert!(printed.contains("had stopped answering"), "{printed}");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_is_not_blamed_for_a_command_that_hangs_which_is_healed_and_not_replayed_without_consent() {
+    let script = "drill --timeout 1s --heal 'touch healed' -- sleep 600 || test $? = 5\nrm healed\nkeys\n\
+                  ./chaos run run/scenario.yaml --target \"$URL\" --out again";
+    let (scratch, printed) = beside("redis", 2, script);
+    for part in [
+        "was killed after its `timeout`",
+        "keys: 0 0 0",
+        "add --allow-faults",
+    ] {
+        assert!(printed.contains(part), "{part}: {printed}");
+    }
+    assert!(!scratch.folder.path().join("healed").exists());
+}
+
+#[test]
+#[ignore = "needs postgresql"]
+fn synchronous_postgres_passes_switchovers_with_transactions() {
+    let script = "drill --transactions --strict --with synchronous_mode=true --times 2 --pause 6s -- \
+                  ./switchover {leader.number} {follower.number}";
+    let (scratch, _) = beside("postgres", 0, script);
+    assert_passed(&scratch, &["transactions"]);
+    assert_eq!(faults(&scratch).len(), 2);
+}
+
+#[test]
+#[ignore = "needs nats-server"]
+fn nats_passes_a_step_down() {
+    let script = "drill --pause 6s -- ./request '$JS.API.STREAM.LEADER.STEPDOWN.KV_whitewater'";
+    assert_passed(&beside("nats", 0, script).0, &[]);
+}
+
+#[test]
+#[ignore = "needs etcd-server and etcd-client"]
+fn etcd_passes_a_transfer_with_transactions_and_locks_as_a_user_with_few_rights() {
+    let script = "drill --transactions --locks --pause 6s -- sh -c './ctl move-leader $(./ctl member list | grep :$0 | cut -d, -f1)' \
+                  {follower.port}\ntest -z \"$(./ctl get '' --prefix --keys-only)\"";
+    assert_passed(&beside("etcd", 0, script).0, &["transactions", "locks"]);
+}
+
+#[test]
+#[ignore = "needs mariadb-server"]
+fn mariadb_keeps_no_row_of_a_drill_with_transactions() {
+    let script = "drill --transactions --duration 4s\n\
+                  test \"$(./sql 'SELECT (SELECT COUNT(*) FROM shop.whitewater) + COUNT(*) FROM shop.whitewater_lists')\" = 0";
+    let (scratch, printed) = beside("galera", 0, script);
+    assert_eq!(scratch.status_of("transactions"), CheckStatus::Pass);
+    assert!(printed.contains("no fault was seen"), "{printed}");
+}

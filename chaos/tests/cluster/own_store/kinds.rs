@@ -1,0 +1,100 @@
+//! A store with kinds of nodes: `tiers.yaml` has one data node, and two gateways of which it needs one.
+
+use std::fs;
+use std::process::Output;
+
+use reports::record::CheckStatus;
+
+use super::check_without_stalls;
+use crate::runs::{Scratch, chaos, faults, printed};
+
+const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/tiers.yaml");
+
+/// Runs one fault on a store, with further lines of the scenario.
+pub(super) fn run(scratch: &Scratch, store: Option<&str>, seconds: u32, fault: &str, more: &str) -> Output {
+    let scenario = scratch.write(&format!(
+        "name: tiers\nduration: {seconds}s\nworkload: {{ rate: 30/s, clients: 4, fresh_keys: 50% }}\nfaults:\n  - {fault}\n{more}"
+    ));
+    scratch.run(&scenario, &["--target", store.unwrap_or(STORE), "--keep-going"])
+}
+
+/// The store file with one change.
+fn changed(scratch: &Scratch, from: &str, to: &str) -> String {
+    let (text, file) = (
+        fs::read_to_string(STORE).unwrap(),
+        scratch.folder.path().join("tiers.yaml"),
+    );
+    assert!(text.contains(from));
+    fs::copy(STORE.replace(".yaml", ".py"), file.with_extension("py")).unwrap();
+    fs::write(&file, text.replace(from, to)).unwrap();
+    file.display().to_string()
+}
+
+const ONLY_DATA_NODE: &str = "kill: { target: all, of: data, at: 2s, for: 12s }";
+const DEADLINE: &str = "checks: { recovers_within: 8s, min_acknowledged: 1 }";
+
+#[test]
+fn no_progress_is_due_while_a_kind_has_fewer_nodes_than_it_needs() {
+    let scratch = Scratch::new();
+    printed(&run(&scratch, None, 25, ONLY_DATA_NODE, DEADLINE), 0);
+    assert_eq!(scratch.status_of("recovers_within"), CheckStatus::Pass);
+    assert_eq!(faults(&scratch)[0].nodes, ["n1"]);
+}
+
+#[test]
+fn a_store_that_needs_more_nodes_of_a_kind_than_it_says_misses_its_deadline() {
+    let scratch = Scratch::new();
+    // The gateways know only the first data node.
+    let store = changed(&scratch, "nodes: 1\n", "nodes: 2\n    needed: 1\n");
+    run(
+        &scratch,
+        Some(&store),
+        25,
+        "kill: { target: n1, at: 2s, for: 12s }",
+        DEADLINE,
+    );
+    assert_eq!(
+        check_without_stalls(&scratch, "recovers_within").status,
+        CheckStatus::Liveness
+    );
+}
+
+#[test]
+fn mistakes_about_kinds_are_refused_before_a_node_starts() {
+    for (from, to, fault, said) in [
+        ("needed: 1", "needed: 3", ONLY_DATA_NODE, "needed"),
+        ("ports: [peer]", "ports: [per]", ONLY_DATA_NODE, "per"),
+        (
+            "tiers",
+            "tiers",
+            "kill: { target: all, of: gate, at: 1s, for: 1s }",
+            "gateway",
+        ),
+        (
+            "name: tiers",
+            "name: tiers\ninstall: '{env.HOME}'",
+            ONLY_DATA_NODE,
+            "{env.HOME}",
+        ),
+    ] {
+        let scratch = Scratch::new();
+        let printed = printed(
+            &run(&scratch, Some(&changed(&scratch, from, to)), 25, fault, ""),
+            2,
+        );
+        assert!(printed.contains(said) && !scratch.out().exists(), "{printed}");
+    }
+}
+
+#[test]
+fn doctor_finds_no_mistake_in_a_store_with_kinds() {
+    let scratch = Scratch::new();
+    let doctor = chaos(&["doctor", STORE])
+        .current_dir(scratch.folder.path())
+        .output();
+    let printed = printed(&doctor.unwrap(), 0);
+    assert!(
+        printed.contains("n1 of the kind `data`") && !printed.contains("warning"),
+        "{printed}"
+    );
+}
