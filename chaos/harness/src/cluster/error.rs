@@ -121,12 +121,7 @@ pub enum ClusterError {
     /// The operation is not supported where the nodes run.
     #[error("this testbed cannot {0}")]
     Unsupported(String),
-    /// A command of the user has failed.
-    #[error("{0}")]
-    Command(String),
-    /// The cluster at a URL cannot be tested.
-    #[error("{0}")]
-    Url(String),
+
     /// Another host cannot be reached, or its agent refused a request.
     #[error(transparent)]
     Agent(#[from] AgentError),
@@ -303,6 +298,20 @@ impl ClusterError {
             ClusterError::NotReady { .. } | ClusterError::OutOfMemory { .. } => true,
             ClusterError::OnHost { is_crash, .. } => *is_crash,
             _ => self.may_wait_for_peers(),
+        }
+    }
+
+    /// Trouble on this machine that no node is to blame for, such as a command of the user that has failed.
+    pub(crate) fn here(what: String) -> ClusterError {
+        ClusterError::at(THIS_MACHINE, what)
+    }
+
+    /// Trouble at an address that no node is to blame for.
+    pub(crate) fn at(address: &str, what: String) -> ClusterError {
+        ClusterError::OnHost {
+            host: address.to_owned(),
+            what,
+            is_crash: false,
         }
     }
 

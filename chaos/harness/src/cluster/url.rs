@@ -50,7 +50,7 @@ impl Cluster {
             &vec![0; addresses.len() * kind.ports()],
         );
         let mut cluster = Cluster::new(spec, kind, plan, Ports::default(), FaultProxy::embedded(0))?;
-        let target = access.client(Settings::new()).map_err(ClusterError::Url)?;
+        let target = access.client(Settings::new()).map_err(ClusterError::here)?;
         let view = ClusterView::of_endpoints(&addresses, Installed::new(spec.executable().to_owned(), None));
         cluster.target = target.for_cluster(&view).unwrap_or(target);
         for seat in &cluster.plan.seats {
@@ -96,19 +96,23 @@ impl Cluster {
                 .survey(FIRST_ANSWER_TIMEOUT)
                 .await;
             let (status, shards) = asked.map_err(|error| {
-                ClusterError::Url(format!(
-                    "{address} does not answer: {error}; correct the URL, or leave that node out of it"
-                ))
+                ClusterError::at(
+                    address,
+                    format!("no node answers: {error}; correct the URL, or leave that node out of it"),
+                )
             })?;
             if shards
                 .iter()
                 .any(|shard| shard.nodes[0].id != shards[0].nodes[0].id)
                 && !self.target.has_shards()
             {
-                return Err(ClusterError::Url(format!(
-                    "{address} belongs to a cluster with several shards; name it by a store file with `shards`, as in \
+                return Err(ClusterError::at(
+                    address,
+                    format!(
+                        "the cluster has several shards; name it by a store file with `shards`, as in \
                      redis-cluster.yaml@{address}"
-                )));
+                    ),
+                ));
             }
             software
                 .extend(Some(status.software).filter(|name| !name.is_empty() && !software.contains(name)));

@@ -161,7 +161,7 @@ impl Examination<'_> {
     }
 }
 
-fn confirm_ended(pids: &[u32]) -> Result<(), Finding> {
+fn confirm_ended(pids: &[i32]) -> Result<(), Finding> {
     match pids.iter().find(|pid| ProcessStat::of(**pid).is_some()) {
         Some(survivor) => Err(Finding::new(format!(
             "process {survivor} has survived the kill of its node"

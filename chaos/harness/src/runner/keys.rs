@@ -142,13 +142,23 @@ impl Keys {
 
     /// Deletes the keys from an external cluster. Returns a note if some may be left.
     pub(super) async fn delete(&self, client: &Client, service: &Service) -> Option<String> {
+        let lists = self.of_workloads.used();
+        self.delete_with(client, &lists, || delete_lists(service, &lists))
+            .await
+    }
+
+    async fn delete_with<F: Future<Output = bool>>(
+        &self,
+        client: &Client,
+        lists: &[String],
+        delete_lists: impl Fn() -> F,
+    ) -> Option<String> {
         let prefix = self.own_prefix()?;
         if !client.target().supports(record::Operation::Delete) {
             return Some(format!(
                 "the client cannot delete keys; delete those that begin with `{prefix}`"
             ));
         }
-        let lists = self.of_workloads.used();
         let names = KeyNames::new(prefix, self.size, 0);
         let load = (0..self.count()).map(|number| names.name(number).to_string());
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
@@ -163,7 +173,7 @@ impl Keys {
         let mut is_repeated = false;
         while Instant::now() < deadline {
             // A write without a response may take effect after the first round.
-            if delete_lists(service, &lists).await && were_gone(client, &keys, deadline, is_repeated).await {
+            if delete_lists().await && were_gone(client, &keys, deadline, is_repeated).await {
                 return None;
             }
             is_repeated = true;
@@ -311,7 +321,7 @@ mod tests {
             &none,
             ClientOptions::default(),
         );
-        keys.delete(&client.unwrap()).await
+        keys.delete_with(&client.unwrap(), &[], || async { true }).await
     }
 
     #[tokio::test]

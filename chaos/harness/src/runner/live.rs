@@ -191,7 +191,7 @@ async fn open_testbed(
             .map_err(|error| adapter::explain(run, error.into(), ports))?
             .ok_or(Failure::Interrupted);
     };
-    let access = access.map_err(ClusterError::Url)?;
+    let access = access.map_err(ClusterError::here)?;
     for what in access.url.warnings(&access.security) {
         (run.on_event)(RunEvent::Host {
             what: format!("warning: {what}"),

@@ -1,6 +1,7 @@
 //! A testbed for unit tests, in virtual time. Its nodes are flags, and it notes what is asked of it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use reports::record::Nanos;
 use server::faults::DamageKind;

@@ -110,7 +110,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         };
         let words = self
             .fill(call, nodes)
-            .map_err(|why| ClusterError::Command(format!("`heal` cannot run: {why}")))?;
+            .map_err(|why| ClusterError::here(format!("`heal` cannot run: {why}")))?;
         injection.notes(execute(&words, call.timeout).await?);
         self.user_commands.remove(&injection.number);
         Ok(())
@@ -180,7 +180,7 @@ impl Drop for Unfinished {
 /// Runs a program, and demands the exit code 0. The result and the error say what it has printed.
 async fn execute(words: &[String], limit: Duration) -> Result<String> {
     let shown = mask_known(&record::format::command(&mask_options(words)));
-    let not_run = |error: std::io::Error| ClusterError::Command(format!("cannot run `{shown}`: {error}"));
+    let not_run = |error: std::io::Error| ClusterError::here(format!("cannot run `{shown}`: {error}"));
     // Not a pipe, which a process in the background would keep open.
     let mut output = tempfile::tempfile().map_err(not_run)?;
     let mut command = tokio::process::Command::new(&words[0]);
@@ -221,5 +221,5 @@ async fn execute(words: &[String], limit: Duration) -> Result<String> {
         Some(exit) => format!("ended with {exit}"),
         None => format!("was killed after its `timeout` of {}", Span(limit)),
     };
-    Err(ClusterError::Command(format!("`{shown}` {how}, and {printed}")))
+    Err(ClusterError::here(format!("`{shown}` {how}, and {printed}")))
 }
