@@ -12,16 +12,13 @@ workload:
   clients: 8
   rate: 200/s
 
-duration: 64s
+# Time enough for seven nodes.
+duration: 100s
 
 faults:
-  - rolling-restart: { release: new, at: 4s, for: 1s, between: 8s }
-  # With one, two and three nodes of the new release.
-  - kill: { target: leader, at: 8s, for: 2s }
-  - partition: { target: leader, at: 16s, for: 3s }
-  - kill: { target: leader, at: 26s, for: 2s }
-  - rolling-restart: { release: old, at: 32s, for: 1s, between: 8s }
-  # With two, one and none.
-  - partition: { target: leader, at: 35s, for: 3s }
-  - kill: { target: leader, at: 45s, for: 2s }
-  - pause: { target: leader, at: 54s, for: 3s }
+  - rolling-restart: { release: new, at: 4s, for: 1s, between: 6s }
+  - rolling-restart: { release: old, at: 53s, for: 1s, between: 6s }
+  # One of these follows each restart.
+  - kill: { target: leader, at: 7s, for: 2s, every: 21s, times: 5 }
+  - partition: { target: leader, at: 14s, for: 3s, every: 21s, times: 4 }
+  - pause: { target: leader, at: 21s, for: 3s, every: 21s, times: 4 }

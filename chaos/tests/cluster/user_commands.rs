@@ -68,3 +68,16 @@ fn arguments_stay_arguments_and_a_recorded_command_runs_only_with_consent() {
         assert!(!file.exists());
     }
 }
+
+#[test]
+fn the_value_of_a_variable_is_neither_shown_nor_recorded() {
+    let scratch = Scratch::new();
+    let scenario = scratch
+        .write("name: command\nduration: 5s\nfaults:\n  - command: { at: 1s, run: [ls, '{env.WORD}'] }\n");
+    let output = chaos(&["run", &scenario, "--out"])
+        .arg(scratch.out())
+        .env("WORD", "zebra-9")
+        .output();
+    let all = printed(&output.unwrap(), 5) + &fs::read_to_string(scratch.out().join("report.html")).unwrap();
+    assert!(all.contains("{env.WORD}") && !all.contains("zebra-9"), "{all}");
+}

@@ -14,7 +14,7 @@ use std::{env, fs, process};
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Command, Parser};
 use edges::say;
-use edges::secrets::{MASK, mask_options};
+use edges::secrets::{MASK, mask_command, mask_options};
 use nix::fcntl::{FcntlArg, FdFlag, OFlag, fcntl};
 
 use crate::endpoints::{mask, mask_text};
@@ -206,10 +206,14 @@ fn is_target(arguments: &[OsString], at: usize) -> bool {
 
 /// A word of the command of a drill without its secret, as in `-- ctl --password word`.
 fn masked_command_word(arguments: &[OsString], at: usize) -> Option<String> {
-    let is_in_command = is_drill(arguments) && arguments[..at].iter().any(|argument| argument == "--");
-    let pair = arguments.get(at.checked_sub(1)?..=at).filter(|_| is_in_command)?;
-    mask_options(&Vec::from_iter(
-        pair.iter().map(|word| word.to_string_lossy().into_owned()),
+    let dashes = arguments[..at]
+        .iter()
+        .position(|argument| argument == "--")
+        .filter(|_| is_drill(arguments))?;
+    mask_command(&Vec::from_iter(
+        arguments[dashes + 1..=at]
+            .iter()
+            .map(|word| word.to_string_lossy().into_owned()),
     ))
     .pop()
 }

@@ -195,7 +195,11 @@ async fn up_local(
         cluster = start => cluster?,
         _ = interrupt.wait_for(|wanted| *wanted) => return Ok(()),
     };
-    let nodes = cluster.nodes().iter();
+    let endpoints = cluster.endpoints();
+    let nodes = cluster
+        .nodes()
+        .iter()
+        .filter(|node| endpoints.contains(&node.address));
     let nodes: Vec<_> = nodes
         .map(|node| (node.name.clone(), node.address.clone()))
         .collect();

@@ -512,7 +512,7 @@ impl Cluster {
     }
 
     /// The store file of the nodes, if they have one.
-    fn file(&self) -> Option<&'static storefile::StoreFile> {
+    pub(crate) fn file(&self) -> Option<&'static storefile::StoreFile> {
         self.kind.startup().map(|startup| startup.file())
     }
 
@@ -564,7 +564,7 @@ impl Cluster {
     pub(crate) fn observers(&self) -> Vec<Box<dyn Observer>> {
         let nodes: Vec<_> = self.nodes.iter().map(|node| self.observed(node)).collect();
         if self.is_observed_by_client() {
-            return stores::store::observe_by_client(&self.target, &nodes, self.security());
+            return stores::store::observe_by_client(&self.kind, &self.target, &nodes, self.security());
         }
         self.kind
             .observers(&self.plan, &self.target, &nodes, self.security())

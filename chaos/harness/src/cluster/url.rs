@@ -22,6 +22,9 @@ pub(super) const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for the first answer at each address.
 const FIRST_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// So many connections show a load balancer that draws among two nodes, in all but one of 256 cases.
+const BALANCER_TRIES: usize = 8;
+
 const ONLY_ROLES: &str = "its client learns only who leads";
 /// The checks that the observers of [`stores::store::observe_by_client`] cannot support.
 pub(super) const UNSUPPORTED_BY_CLIENT: &[(&str, &str)] = &[
@@ -96,10 +99,12 @@ impl Cluster {
                 .survey(FIRST_ANSWER_TIMEOUT)
                 .await;
             let (status, shards) = asked.map_err(|error| {
-                ClusterError::at(
-                    address,
-                    format!("no node answers: {error}; correct the URL, or leave that node out of it"),
-                )
+                let advice = if error.to_string().contains("CertificateRequired") {
+                    "add --tls-cert and --tls-key"
+                } else {
+                    "correct the URL, or leave that node out of it"
+                };
+                ClusterError::at(address, format!("no node answers: {error}; {advice}"))
             })?;
             if shards
                 .iter()
@@ -114,10 +119,30 @@ impl Cluster {
                     ),
                 ));
             }
+            if (!self.serves_anywhere() || self.target.has_shards())
+                && self.leads_elsewhere_too(address, &status.node).await
+            {
+                let what = "connections reach several nodes in turn, although not all of them take a write; name each node, or an address that leads to the leader";
+                return Err(ClusterError::at(address, what.to_owned()));
+            }
             software
                 .extend(Some(status.software).filter(|name| !name.is_empty() && !software.contains(name)));
         }
         Ok(software)
+    }
+
+    /// Whether new connections to an address also reach another node than this one.
+    async fn leads_elsewhere_too(&self, address: &str, node: &str) -> bool {
+        for _ in 0..BALANCER_TRIES {
+            let status = self
+                .connect_as_client(address, self.security())
+                .status(FIRST_ANSWER_TIMEOUT)
+                .await;
+            if status.is_ok_and(|status| status.node != node) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Waits until the addresses that answer lead to one leader at most.

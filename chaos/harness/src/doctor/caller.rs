@@ -30,6 +30,7 @@ pub(super) struct Caller {
     plan: Plan,
     target: Arc<dyn Target>,
     endpoints: Vec<String>,
+    security: Security,
     /// The timeout of an operation.
     limit: Duration,
     /// Connections without an open operation, by node.
@@ -51,6 +52,9 @@ impl Caller {
             launcher: super::launcher_for(launcher, cluster),
             plan: cluster.shared_plan().clone(),
             target: cluster.target(),
+            security: hosts::security::client::with_token(cluster.security(), &|token| {
+                cluster.target().credential(token)
+            }),
             idle: Mutex::new(endpoints.iter().map(|_| Vec::new()).collect()),
             endpoints,
             limit,
@@ -231,7 +235,7 @@ impl Caller {
             keep_alive: self.limit,
             waiting_max: 1,
         };
-        NodeConnection::new(&self.target, address, options, Security::default())
+        NodeConnection::new(&self.target, address, options, self.security.clone())
     }
 
     fn decode(&self, call: &Call, body: &[u8]) -> Classification {

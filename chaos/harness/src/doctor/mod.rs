@@ -83,14 +83,17 @@ pub(crate) async fn guard(
     if cluster.is_external() {
         session.avoid_earlier_keys();
     }
-    operations::check(&mut session, &quiet).await?;
-    if declared::info(launcher.file).has_leader {
-        leader::check(&mut session, &mut Observers::start(cluster), &quiet).await?;
+    let mut checked = operations::check(&mut session, &quiet).await.map(drop);
+    // A URL need not name the leader.
+    if checked.is_ok() && declared::info(launcher.file).has_leader && !cluster.is_at_url() {
+        checked = leader::check(&mut session, &mut Observers::start(cluster), &quiet)
+            .await
+            .map(drop);
     }
     if cluster.is_external() && cluster.target().supports(record::Operation::Delete) {
         session.delete_keys().await;
     }
-    Ok(())
+    checked
 }
 
 /// The launcher for the commands of a store file. `node_command` is the `command` of a [`ClusterConfig`](crate::cluster::ClusterConfig).

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use edges::secrets::{MASK, mask_known, mask_options};
+use edges::secrets::{MASK, mask_command, mask_known};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -130,7 +130,7 @@ pub(super) mod listed {
 impl Words {
     /// The words without passwords and tokens. A variable hides its value already.
     fn masked(&self) -> Vec<String> {
-        let words = self.0.iter().zip(mask_options(&self.0));
+        let words = self.0.iter().zip(mask_command(&self.0));
         let is_variable = |word: &str, masked: &str| {
             let (before, after) = masked.split_once(MASK).unwrap_or((masked, ""));
             let hidden = word
@@ -165,6 +165,14 @@ impl Words {
                 refuse(
                     "a password or token in this command was not recorded",
                     "write `{env.NAME}` in the place of ***",
+                );
+            }
+            let is_wrong_variable =
+                |name: &&str| name.starts_with("env.") && hosts::variables::named_by(name).is_none();
+            for wrong in hosts::template::names(word).filter(is_wrong_variable) {
+                refuse(
+                    &format!("`{{{wrong}}}` is no variable"),
+                    "write {env.NAME} or {env.NAME.url}",
                 );
             }
             for unknown in NodePlaceholder::all_in(word).filter_map(std::result::Result::err) {
@@ -236,7 +244,7 @@ impl FaultKind for Command {
     fn describe(&self, _target: &str) -> String {
         let mut words = self.run.masked();
         if words.is_empty() {
-            return "by hand".to_owned();
+            return "manual fault".to_owned();
         }
         for (at, word) in words.iter_mut().enumerate() {
             if at == 0 || word.starts_with('/') {
@@ -304,5 +312,13 @@ mod tests {
         let words = ["ctl", "--password", "hunter-2", "--token={env.TOKEN}", "a b"];
         let shown = Words(words.map(str::to_owned).to_vec()).masked();
         assert_eq!(shown, ["ctl", "--password", MASK, "--token={env.TOKEN}", "a b"]);
+        for line in [
+            "etcdctl --user root:WORD",
+            "redis-cli -p 1 -a WORD",
+            "ssh db mysql -pWORD",
+        ] {
+            let words = Words(line.split(' ').map(str::to_owned).collect());
+            assert_eq!(words.masked().join(" "), line.replace("WORD", MASK));
+        }
     }
 }

@@ -53,7 +53,7 @@ impl TargetPicker {
     ) -> Vec<usize> {
         let runs = Vec::from_iter(members.iter().map(|node| runs[*node]));
         let leader = members.iter().position(|node| Some(*node) == monitor.leader());
-        self.resolve(target, &runs, leader, monitor)
+        self.resolve_among(target, &runs, leader, monitor)
             .into_iter()
             .map(|position| members[position])
             .collect()
@@ -61,6 +61,23 @@ impl TargetPicker {
 
     /// The nodes that match `target` now, in ascending order. Empty if none does, for example `leader` without a leader.
     pub(super) fn resolve(
+        &mut self,
+        target: Target,
+        runs: &[bool],
+        leader: Option<usize>,
+        monitor: &Monitor,
+    ) -> Vec<usize> {
+        // A node without keys follows nobody.
+        let may_be_hit = |node: usize| !needs_leader(target) || monitor.stores_keys(node);
+        let runs = Vec::from_iter(
+            runs.iter()
+                .enumerate()
+                .map(|(node, runs)| *runs && may_be_hit(node)),
+        );
+        self.resolve_among(target, &runs, leader, monitor)
+    }
+
+    fn resolve_among(
         &mut self,
         target: Target,
         runs: &[bool],

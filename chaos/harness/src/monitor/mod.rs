@@ -23,7 +23,7 @@ use crate::syntax::{Condition, Occurrence, Quantity, to_nanos};
 
 pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
-pub(crate) use signs::{Disturbance, Signs};
+pub(crate) use signs::{Disturbance, STOPPED_ANSWERING, Signs};
 
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,6 +44,8 @@ pub struct Monitor {
     log: SampleLog,
     events: ClusterEvents,
     signs: Signs,
+    /// The nodes whose kind stores no keys.
+    keyless: Arc<[usize]>,
     load_shape: ShapeControl,
     /// The clock that timestamps the samples; `None` where time is virtual.
     clock: Option<RunClock>,
@@ -80,6 +82,9 @@ impl Monitor {
         }
         let monitor = Monitor {
             clock: Some(clock),
+            keyless: (0..nodes.len())
+                .filter(|node| cluster.file().is_some_and(|file| !file.stores_keys(*node)))
+                .collect(),
             ..Monitor::with_events(nodes.len(), events, on_sample)
         };
         let mut tasks = JoinSet::new();
@@ -97,6 +102,10 @@ impl Monitor {
         (monitor, MonitorGuard { _tasks: tasks })
     }
 
+    pub(crate) fn stores_keys(&self, node: usize) -> bool {
+        !self.keyless.contains(&node)
+    }
+
     /// Creates a monitor without samples.
     pub(crate) fn of(nodes: usize, on_sample: OnSample) -> Monitor {
         Monitor::with_events(nodes, ClusterEvents::of(nodes), on_sample)
@@ -108,7 +117,7 @@ impl Monitor {
         let on_sample = move |sample: &NodeSample| {
             on_sample(sample);
             followers.0.sampled(sample);
-            followers.1.sampled(sample);
+            followers.1.sampled(sample, followers.0.has_shards());
         };
         Monitor {
             log: SampleLog::new(nodes, Box::new(on_sample)),
@@ -116,6 +125,7 @@ impl Monitor {
             signs,
             load_shape: ShapeControl::default(),
             clock: None,
+            keyless: Arc::default(),
             skipped_polls: Arc::default(),
             comparison_period: Arc::default(),
             new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),

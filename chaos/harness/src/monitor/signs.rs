@@ -12,6 +12,9 @@ const GAP_MIN: Nanos = SECOND;
 /// Signs with less time between them belong to one fault.
 const FAULT_GAP_MIN: Nanos = 5 * SECOND;
 
+/// What the sign of a silent node says after its name.
+pub(crate) const STOPPED_ANSWERING: &str = "stopped answering";
+
 /// The signs so far. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Signs(Arc<Mutex<State>>);
@@ -58,8 +61,8 @@ impl Signs {
         })))
     }
 
-    /// Takes the next sample of a node.
-    pub(super) fn sampled(&self, sample: &NodeSample) {
+    /// Takes the next sample of a node. With shards, several leaders are usual.
+    pub(super) fn sampled(&self, sample: &NodeSample, has_shards: bool) {
         let (state, at, name) = (&mut *self.lock(), sample.time, &sample.node);
         let Some(node) = state.names.iter().position(|known| known == name) else {
             return;
@@ -70,7 +73,7 @@ impl Signs {
             if let Some((answered, _)) = before {
                 state.is_silent[node] = true;
                 state.add(Kind::Silence(node), answered, at, || {
-                    format!("{name} stopped answering at {}", seconds(answered))
+                    format!("{name} {STOPPED_ANSWERING} at {}", seconds(answered))
                 });
             }
             return;
@@ -90,7 +93,7 @@ impl Signs {
         let leads = |node: &usize| {
             !state.is_silent[*node] && state.answers[*node].is_some_and(|(_, role)| role == Role::Leader)
         };
-        if (0..state.names.len()).filter(leads).count() > 1 {
+        if !has_shards && (0..state.names.len()).filter(leads).count() > 1 {
             state.add(Kind::SeveralLeaders, at, at, || {
                 format!("several nodes led from {} on", seconds(at))
             });
@@ -198,10 +201,13 @@ mod tests {
                     _ => Role::Unreachable,
                 };
                 let sample = NodeSample::bare(&format!("n{}", node + 1), poll as Nanos * SECOND / 2, role);
-                signs.sampled(&NodeSample {
-                    term: terms[node],
-                    ..sample
-                });
+                signs.sampled(
+                    &NodeSample {
+                        term: terms[node],
+                        ..sample
+                    },
+                    false,
+                );
             }
         }
         signs

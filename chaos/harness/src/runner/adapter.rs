@@ -27,7 +27,8 @@ pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Fail
     let (cluster, timeout) = (testbed.cluster(), scenario.workload.timeout.0);
     let mut checked = doctor::guard(&launcher, cluster, load, timeout).await;
     for kind in Vec::from_iter(scenario.workload.beside().kinds()) {
-        if checked.is_ok() {
+        // The trial of a workload leaves its keys behind.
+        if checked.is_ok() && !cluster.is_external() {
             checked = doctor::check_workload(kind, file, cluster, timeout, false)
                 .await
                 .map(drop);

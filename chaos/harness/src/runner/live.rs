@@ -138,7 +138,7 @@ async fn start_and_drive(
             quota.iter().for_each(QuotaGuard::disarm);
             // First, because a fault that was cut short may have left too few nodes to delete anything.
             testbed.release_nodes().await;
-            let left = delete_keys(run, &keys, &service).await;
+            let left = delete_keys(run, &keys, &service, testbed.cluster()).await;
             quota.iter().map(QuotaGuard::describe_end).for_each(tell);
             let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
             testbed.errors().repairs.extend(alarm);
@@ -148,7 +148,10 @@ async fn start_and_drive(
         Err(failure @ Failure::NotServing(..)) => (Err(failure), None),
         Err(failure) => {
             testbed.release_nodes().await;
-            (Err(failure), delete_keys(run, &keys, &service).await)
+            (
+                Err(failure),
+                delete_keys(run, &keys, &service, testbed.cluster()).await,
+            )
         }
     };
     store_record::add_upgrades(testbed.cluster().later_versions(), manifest);
@@ -233,8 +236,14 @@ async fn take_over(
 }
 
 /// Deletes the keys of the run where others may have data. Returns a note if some may be left.
-async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service) -> Option<String> {
+async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service, cluster: &Cluster) -> Option<String> {
     keys.own_prefix()?;
+    let (setting, mut service) = (stores::store::REMOVING, service.clone());
+    if service.target.client_settings().contains(&setting.0) {
+        let removing = cluster.target_with([(setting.0.to_owned(), setting.1.to_owned())].into());
+        service.target = removing.unwrap_or(service.target);
+    }
+    let service = &service;
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
     keys.delete(&client, service).await

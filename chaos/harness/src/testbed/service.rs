@@ -12,6 +12,7 @@ use crate::cluster::NodeNames;
 pub(crate) type Freeze = Box<dyn Fn() + Send>;
 
 /// How clients reach the nodes of a cluster, and what the nodes report.
+#[derive(Clone)]
 pub(crate) struct Service {
     /// The initial nodes, with their addresses for clients.
     pub(crate) nodes: Vec<NodeInfo>,

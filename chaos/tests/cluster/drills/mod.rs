@@ -25,6 +25,11 @@ fn beside(store: &str, code: i32, script: &str) -> (Scratch, String) {
     // The user may be unable to enter the checkout.
     fs::copy(env!("CARGO_BIN_EXE_chaos"), folder.join("chaos")).unwrap();
     fs::write(folder.join("servers.sh"), include_str!("servers.sh")).unwrap();
+    fs::write(
+        folder.join("cluster.yaml"),
+        include_str!("../../../examples/stores/redis-cluster/redis-cluster.yaml"),
+    )
+    .unwrap();
     let script = format!("{FUNCTIONS}trap '! grep -rs \"$PASSWORD\" run' EXIT\n{script}");
     let mut command = Command::new("bash");
     command
@@ -76,7 +81,7 @@ fn redis_fails_a_drill_by_hand_in_which_its_data_is_flushed() {
                   until [ \"$(./cli $P1 dbsize)\" -gt 100 ]; do sleep 0.1; done\n./cli $P1 flushall\n\
                   until [ \"$(./cli $P1 dbsize)\" -gt 20 ]; do sleep 0.1; done\nkill -INT $!\nwait $!";
     let (scratch, _) = beside("redis", 1, script);
-    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Fail);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Violation);
 }
 
 #[test]
@@ -140,4 +145,19 @@ fn mariadb_keeps_no_row_of_a_drill_with_transactions() {
     let (scratch, printed) = beside("galera", 0, script);
     assert_eq!(scratch.status_of("transactions"), CheckStatus::Pass);
     assert!(printed.contains("no fault was seen"), "{printed}");
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_store_file_with_shards_and_a_password_passes_a_manual_failover() {
+    let script = "drill --token-file token --pause 5s -- ./cli {follower.port} cluster failover";
+    let (scratch, _) = beside("redis_cluster", 0, script);
+    assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
+}
+
+#[test]
+#[ignore = "needs zookeeperd"]
+fn zookeeper_keeps_only_the_parent_of_the_keys() {
+    let script = "before=$(./znodes)\ndrill --duration 3s\ntest \"$(./znodes)\" = \"Node count: $((${before##* } + 1))\"";
+    beside("zookeeper", 0, script);
 }

@@ -1,16 +1,20 @@
 #!/usr/bin/env bash
 # `servers.sh STORE SCRIPT` starts a store as its owner would, with TLS and a password, in the working directory. It then runs the script
-# with the URL in $URL, the password in $PASSWORD and the ports in $P1 to $P9, and ends the store. Nothing here needs root.
+# with the URL in $URL, the password in $PASSWORD and the ports in $P1 to $P6, and ends the store. Nothing here needs root.
 set -euo pipefail
 export PASSWORD=only-for-tests
 pids=()
 trap 'kill "${pids[@]}" 2>/dev/null || true; [ ! -d pg1 ] || for node in pg1 pg2; do pg_ctl -s -D $node -m immediate stop 2>/dev/null || true; done; wait' EXIT
 
-read -r P1 P2 P3 P4 P5 P6 P7 P8 P9 < <(python3 -c '
-import socket
-sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(9)]
-print(*(one.getsockname()[1] for one in sockets))')
-export P1 P2 P3 P4 P5 P6 P7 P8 P9 URL
+free_ports() {
+    python3 -c '
+import socket, sys
+sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(int(sys.argv[1]))]
+print(*(one.getsockname()[1] for one in sockets))' "$1"
+}
+
+read -r P1 P2 P3 P4 P5 P6 < <(free_ports 6)
+export P1 P2 P3 P4 P5 P6 URL
 ports=("$P1" "$P2" "$P3") others=("$P4" "$P5" "$P6")
 nodes=127.0.0.1:$P1,127.0.0.1:$P2,127.0.0.1:$P3
 
@@ -131,6 +135,30 @@ etcd() {
     } >ctl.log 2>&1
     script ctl <<<"exec etcdctl --endpoints '$nodes' --cacert ca.pem --user 'root:$PASSWORD' \"\$@\""
     URL="https://shop:$PASSWORD@$nodes?sslrootcert=ca.pem"
+}
+
+# Three primaries of Redis Cluster, each with a replica. The store file is `cluster.yaml`.
+redis_cluster() {
+    local port all=("${ports[@]}" "${others[@]}")
+    script cli <<<"REDISCLI_AUTH=$PASSWORD exec redis-cli -p \"\$@\""
+    for port in "${all[@]}"; do
+        start redis-server --bind 127.0.0.1 --port "$port" --cluster-enabled yes --cluster-config-file "$port.conf" --save '' \
+            --cluster-port "$(free_ports 1)" --requirepass "$PASSWORD" --masterauth "$PASSWORD" --dbfilename "$port.rdb" --repl-diskless-sync-delay 0
+        wait_for ./cli "$port" ping
+    done
+    ./cli "$P1" --cluster create "${all[@]/#/127.0.0.1:}" --cluster-replicas 1 --cluster-yes >cluster.log
+    for port in "${all[@]}"; do wait_for sh -c "./cli $port info replication | grep -E 'state=online|link_status:up'"; done
+    echo "$PASSWORD" >token
+    URL="cluster.yaml@$nodes,127.0.0.1:$P4,127.0.0.1:$P5,127.0.0.1:$P6"
+}
+
+# One server of ZooKeeper, without TLS. `./znodes` prints how many it has.
+zookeeper() {
+    printf 'dataDir=zoo\nclientPort=%s\nclientPortAddress=127.0.0.1\n' "$P1" >zoo.cfg
+    start java -Dzookeeper.admin.enableServer=false -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.server.ZooKeeperServerMain zoo.cfg
+    script znodes <<<"exec bash -c 'exec 3<>/dev/tcp/127.0.0.1/$P1; printf srvr >&3; grep \"Node count\" <&3'"
+    wait_for ./znodes
+    URL="zk://127.0.0.1:$P1"
 }
 
 # One server of MariaDB.

@@ -1,12 +1,14 @@
 //! A store with kinds of nodes: `tiers.yaml` has one data node, and two gateways of which it needs one.
 
 use std::fs;
-use std::process::Output;
+use std::io::{BufRead, BufReader};
+use std::process::{Output, Stdio};
 
+use nix::sys::signal::Signal;
 use reports::record::CheckStatus;
 
 use super::check_without_stalls;
-use crate::runs::{Scratch, chaos, faults, printed};
+use crate::runs::{Scratch, chaos, faults, printed, signal};
 
 const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/tiers.yaml");
 
@@ -38,7 +40,7 @@ fn no_progress_is_due_while_a_kind_has_fewer_nodes_than_it_needs() {
     let scratch = Scratch::new();
     printed(&run(&scratch, None, 25, ONLY_DATA_NODE, DEADLINE), 0);
     assert_eq!(scratch.status_of("recovers_within"), CheckStatus::Pass);
-    assert_eq!(faults(&scratch)[0].nodes, ["n1"]);
+    assert_eq!(faults(&scratch)[0].targets, ["n1"]);
 }
 
 #[test]
@@ -97,4 +99,17 @@ fn doctor_finds_no_mistake_in_a_store_with_kinds() {
         printed.contains("n1 of the kind `data`") && !printed.contains("warning"),
         "{printed}"
     );
+}
+
+#[test]
+fn up_prints_the_addresses_of_the_nodes_that_take_clients() {
+    let mut up = chaos(&["up", "--json", "--target", STORE])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(up.stdout.take().unwrap()).lines();
+    let endpoints = lines.next().unwrap().unwrap();
+    signal(&up, Signal::SIGINT);
+    assert!(up.wait().unwrap().success());
+    assert_eq!(endpoints.matches("127.0.0.1:").count(), 2, "{endpoints}");
 }

@@ -27,7 +27,7 @@ fn the_page_of_a_sound_upgrade_names_both_versions() {
 #[test]
 fn a_release_that_ignores_the_old_files_loses_writes() {
     let (scratch, _) = upgrade(1, "release: 2.0.0, format: new");
-    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Fail);
+    assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Violation);
 }
 
 #[test]
@@ -39,4 +39,16 @@ fn an_upgrade_that_changes_nothing_has_no_effect() {
 #[test]
 fn an_unknown_setting_is_refused() {
     assert!(upgrade(2, "relase: 2.0.0").1.contains("release"));
+}
+
+#[test]
+fn the_version_of_another_kind_proves_no_upgrade() {
+    let scratch = Scratch::new();
+    // Only the command of the data node has this setting.
+    let fault = "stop: { target: n2, at: 3s, for: 1s, settings: { release: 2.0.0 } }";
+    printed(
+        &run(&scratch, None, 9, fault, "checks: { min_acknowledged: 1 }"),
+        4,
+    );
+    assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Inconclusive);
 }

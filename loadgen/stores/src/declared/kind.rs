@@ -231,6 +231,10 @@ impl StoreKind for DeclaredStore {
         }
     }
 
+    fn term_in_status(&self, status: &[u8]) -> Option<u64> {
+        self.inspector?.term_in_status(status)
+    }
+
     fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
         self.inspector?.quota_gauge(address, security)
     }

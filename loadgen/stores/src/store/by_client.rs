@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use hosts::security::client::{Security, with_token};
 use record::{NodeSample, Role};
 
-use super::{Answer, Observer, observe_each};
+use super::{Answer, Observer, StoreKind, observe_each};
+use crate::declared::answer::NodeReport;
 use crate::target::{NodeConnection, NodeStatus, Target};
 use crate::wire::{self, Options};
 
@@ -20,12 +21,14 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An observer for each of `nodes`, which are given by name and address for clients.
 pub fn observe_by_client(
+    kind: &Arc<dyn StoreKind>,
     client: &Arc<dyn Target>,
     nodes: &[(String, String)],
     security: &Security,
 ) -> Vec<Box<dyn Observer>> {
     let terms = Terms::default();
     observe_each(nodes, |_, address| ClientObserver {
+        kind: Arc::clone(kind),
         client: Arc::clone(client),
         address: address.to_owned(),
         security: with_token(security, &|token| client.credential(token)),
@@ -35,6 +38,7 @@ pub fn observe_by_client(
 }
 
 struct ClientObserver {
+    kind: Arc<dyn StoreKind>,
     client: Arc<dyn Target>,
     address: String,
     security: wire::Security,
@@ -58,18 +62,38 @@ impl Observer for ClientObserver {
                     Instant::now(),
                 )
             });
-            let NodeStatus { node, leader, .. } = connection.status(RESPONSE_TIMEOUT).await.ok()?;
+            let status = connection.whole_status(RESPONSE_TIMEOUT).await.ok()?;
             self.connection = Some((connection, opened));
-            let role = if !node.is_empty() && node == leader {
-                Role::Leader
-            } else {
-                Role::Follower
-            };
-            Some(NodeSample {
-                term: self.terms.observe(&leader),
-                incarnation: Some(node).filter(|node| !node.is_empty()),
-                ..NodeSample::bare("", 0, role)
-            })
+            self.read(&status)
+        })
+    }
+}
+
+impl ClientObserver {
+    fn read(&mut self, status: &[u8]) -> Option<NodeSample> {
+        let NodeStatus { node, mut leader, .. } = self.client.probed(status).ok()?;
+        let shards = self
+            .client
+            .sharding()
+            .map(|sharding| sharding.shards(status))
+            .unwrap_or_default();
+        // The client of a store file reports a role, and no names.
+        let reports_lead = NodeReport::decode(status).is_ok_and(|report| report.role == Some(Role::Leader));
+        if reports_lead {
+            leader.clone_from(&self.address);
+        }
+        let leads = reports_lead
+            || (!node.is_empty() && node == leader)
+            || shards.iter().any(|shard| shard.nodes[0].id == node);
+        let term = match self.kind.term_in_status(status) {
+            Some(term) => term,
+            None if self.client.has_shards() => self.terms.observe_role(leads),
+            None => self.terms.observe(&leader),
+        };
+        Some(NodeSample {
+            term,
+            incarnation: Some(node).filter(|node| !node.is_empty()),
+            ..NodeSample::bare("", 0, if leads { Role::Leader } else { Role::Follower })
         })
     }
 }
@@ -82,9 +106,19 @@ struct Terms {
     term: u64,
     /// The last leader that was named at this address.
     leader: String,
+    /// Whether the last answer at this address was a follower's.
+    has_followed: bool,
 }
 
 impl Terms {
+    /// The term of a node in a cluster with shards, where one begins whenever a follower has become a leader.
+    fn observe_role(&mut self, leads: bool) -> u64 {
+        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let was_promoted = std::mem::replace(&mut self.has_followed, !leads) && leads;
+        latest.0 = latest.0.max(1) + u64::from(was_promoted);
+        latest.0
+    }
+
     /// The term of a node that names this leader, or none.
     fn observe(&mut self, leader: &str) -> u64 {
         let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
@@ -105,6 +139,21 @@ impl Terms {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn with_shards_only_a_promotion_begins_a_term() {
+        let mut one = Terms::default();
+        let mut other = one.clone();
+        assert_eq!(
+            [
+                one.observe_role(true),
+                other.observe_role(true),
+                one.observe_role(false),
+                one.observe_role(true)
+            ],
+            [1, 1, 1, 2]
+        );
+    }
 
     #[test]
     fn each_change_of_leader_begins_one_term() {

@@ -17,6 +17,11 @@ pub(crate) trait Inspector: fmt::Debug + Sync {
     /// Adds what follows from this inspector to the description of a store.
     fn describe(&self, _: &mut StoreInfo) {}
 
+    /// See [`StoreKind::term_in_status`](crate::store::StoreKind::term_in_status).
+    fn term_in_status(&self, _status: &[u8]) -> Option<u64> {
+        None
+    }
+
     /// The name of the port that observers use, which the file has to declare; `None` for the first one.
     fn observed_port(&self) -> Option<&'static str> {
         None

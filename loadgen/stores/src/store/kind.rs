@@ -199,6 +199,11 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         Box::pin(std::future::ready(Ok(None)))
     }
 
+    /// The term in the status that a client gets, if that is more reliable than the name of the leader there.
+    fn term_in_status(&self, _status: &[u8]) -> Option<u64> {
+        None
+    }
+
     /// A gauge for the quota of an external node, if the store has one.
     fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
         None

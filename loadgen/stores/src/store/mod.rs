@@ -44,6 +44,9 @@ pub use quota::{QuotaGauge, QuotaUsage};
 pub use settings::Settings;
 pub use tls::ShownCertificate;
 
+/// The setting of a client that leaves no trace of a deleted key, if it usually does.
+pub const REMOVING: (&str, &str) = ("delete", "remove");
+
 /// A node on the same machine that does not respond within this time is unreachable.
 pub const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
 

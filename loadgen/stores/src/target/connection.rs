@@ -162,6 +162,17 @@ impl NodeConnection {
     /// Asks the node for its status, and for the shards of its cluster if that has any.
     #[doc(hidden)]
     pub async fn survey(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), CallError> {
+        let status = self.whole_status(limit).await?;
+        let node_status = self.target.probed(&status);
+        let node_status = node_status.map_err(|malformed| CallError::Protocol {
+            reason: malformed.to_string(),
+        })?;
+        let shards = self.target.sharding().map(|sharding| sharding.shards(&status));
+        Ok((node_status, shards.unwrap_or_default()))
+    }
+
+    /// The body of the status, with its second part if the protocol has one.
+    pub(crate) async fn whole_status(&self, limit: Duration) -> Result<Vec<u8>, CallError> {
         let ask = async {
             let mut status = self.status_body(limit).await?;
             if let Some(connection) = &self.more_status
@@ -171,17 +182,11 @@ impl NodeConnection {
             }
             Ok(status)
         };
-        let status = timeout(limit, ask).await.unwrap_or_else(|_| {
+        timeout(limit, ask).await.unwrap_or_else(|_| {
             Err(CallError::Lost {
                 reason: format!("no answer within {limit:?}"),
             })
-        })?;
-        let node_status = self.target.probed(&status);
-        let node_status = node_status.map_err(|malformed| CallError::Protocol {
-            reason: malformed.to_string(),
-        })?;
-        let shards = self.target.sharding().map(|sharding| sharding.shards(&status));
-        Ok((node_status, shards.unwrap_or_default()))
+        })
     }
 }
 

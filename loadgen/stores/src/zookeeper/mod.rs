@@ -46,6 +46,11 @@ pub(crate) const DIALECT: Dialect = Dialect {
 pub(crate) struct ZookeeperInspector;
 
 impl Inspector for ZookeeperInspector {
+    /// The name and the role of a node come on two connections, which a load balancer may lead to different nodes.
+    fn term_in_status(&self, status: &[u8]) -> Option<u64> {
+        client::epoch(status)
+    }
+
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
         port.is_none().then_some(Protocol::Own(|address, security| {
             pingable(ready(Ok(four_letter_words::Address(

@@ -380,7 +380,8 @@ impl<'a> Session<'a> {
 /// Prints warnings about a valid but suspicious scenario.
 pub(super) fn print_warnings(selected: &SelectedScenario) {
     let warnings = selected.scenario.warnings();
-    if !warnings.is_empty() {
+    // Nobody has written the scenario of `chaos drill`.
+    if !warnings.is_empty() && !matches!(selected.source, super::selection::ScenarioSource::Flags(_)) {
         let (file, text) = (selected.source.to_string(), selected.source.text());
         print_stderr(&(show_problems(&warnings, "\n", |warning| warning.render(&file, &text)) + "\n"));
     }

@@ -37,7 +37,7 @@ impl ChildNode {
         let new =
             new.map_err(|error| self.process_error(format!("cannot come back with {relaunch}: {error}")))?;
         let (old, mut changes) = (Arc::clone(&self.kind), Vec::new());
-        // A program may have rewritten its files, so one is only replaced if its text depends on the change.
+        // A program may have rewritten its files, so only the lines that depend on the change are replaced.
         let earlier = old.files(&self.plan, self.number);
         for (path, text) in new
             .files(&self.plan, self.number)
@@ -48,6 +48,14 @@ impl ChildNode {
                 "its file {}",
                 path.file_name().unwrap_or_default().display()
             ));
+            let first = earlier
+                .iter()
+                .find(|(known, _)| *known == path)
+                .map(|(_, first)| first);
+            let text = match (first, fs::read_to_string(&path)) {
+                (Some(first), Ok(current)) => with_changed_lines(&current, first, &text),
+                _ => text,
+            };
             fs::write(&path, text).map_err(|source| NodeError::Folder { path, source })?;
         }
         let [before, after] = [&old, &new].map(|kind| command(kind, &self.plan, self.number, false, None));
@@ -59,6 +67,17 @@ impl ChildNode {
         }
         self.kind = Arc::clone(&new);
         self.renew_command()?;
+        // One command tells the version of all kinds of nodes, whose programs may differ.
+        if changes.is_empty()
+            && new
+                .startup()
+                .is_some_and(|startup| !startup.file().kinds.is_empty())
+        {
+            return Ok(Relaunched {
+                versions: (None, None),
+                changes,
+            });
+        }
         let versions = spawn_blocking(move || (old.version(), new.version())).await;
         let versions = versions.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
         Ok(Relaunched { versions, changes })
@@ -106,4 +125,36 @@ pub(super) fn command(
     });
     command.env(NODES_VARIABLE, nodes);
     Ok(command)
+}
+
+/// The `current` text of a file that was written as `old`, with the lines in which `new` differs from that.
+fn with_changed_lines(current: &str, old: &str, new: &str) -> String {
+    if current == old {
+        return new.to_owned();
+    }
+    let is_only_in = |one: &str, other: &str, line: &str| {
+        one.lines().any(|it| it == line) && !other.lines().any(|it| it == line)
+    };
+    let mut lines = Vec::from_iter(current.lines());
+    let place = lines.iter().position(|line| is_only_in(old, new, line));
+    lines.retain(|line| !is_only_in(old, new, line));
+    let place = place.unwrap_or(lines.len());
+    lines.splice(
+        place..place,
+        new.lines().filter(|line| is_only_in(new, old, line)),
+    );
+    lines.join("\n") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_keeps_what_its_program_has_changed() {
+        let (old, new) = ("a 1\nreplicaof n1\n", "a 2\nreplicaof n1\n");
+        assert_eq!(with_changed_lines(old, old, new), new);
+        assert_eq!(with_changed_lines("a 1\nid 7\n", old, new), "a 2\nid 7\n");
+        assert_eq!(with_changed_lines("id 7\n", old, new), "id 7\na 2\n");
+    }
 }

@@ -29,7 +29,7 @@ pub(crate) fn admit_here(
             .filter_map(|(relaunch, _)| relaunch.programs);
         refusals.extend(
             directories
-                .find(|directory| !directory.is_dir())
+                .find(|directory| !has_programs(directory, &scenario.cluster.target))
                 .map(Refusal::NoDirectory),
         );
     }
@@ -103,4 +103,12 @@ impl Scenario {
             LocalNetwork::Namespaces | LocalNetwork::Advertised => None,
         }
     }
+}
+
+/// Whether a directory may have the programs of another release of a store.
+fn has_programs(directory: &std::path::Path, store: &crate::scenario::Store) -> bool {
+    let mut files = directory.read_dir().into_iter().flatten().flatten();
+    files.any(|file| {
+        *store != crate::scenario::Store::Raft || file.file_name() == "chaos" || file.file_name() == "server"
+    })
 }

@@ -178,7 +178,7 @@ impl Refusal {
                 "name it by its URL, as in `chaos drill my-store.yaml@HOST:PORT`",
             ),
             Refusal::NoDirectory(path) => (
-                format!("{} is no directory", path.display()),
+                format!("{} is no directory with programs of the store", path.display()),
                 "name the one that has the programs of the other release",
             ),
             Refusal::NoConsent => (

@@ -5,7 +5,7 @@ use std::ops::DerefMut;
 use std::process::Stdio;
 use std::time::Duration;
 
-use edges::secrets::{mask_known, mask_options};
+use edges::secrets::{mask_command, mask_known};
 use hosts::{template, variables};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -22,6 +22,9 @@ use crate::testbed::{CommandCall, Injection, NodePlaceholder, Result, Testbed};
 
 /// Of a longer output, only the end is shown.
 const OUTPUT_BYTES_MAX: i64 = 16 << 10;
+
+/// A shorter value of a variable is no secret, and would be found in any output.
+const HIDDEN_VALUE_BYTES_MIN: usize = 4;
 
 /// The nodes for which the placeholders of a fault stand, from its injection until it is healed.
 #[derive(Debug, Clone, Copy)]
@@ -51,6 +54,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let words = match self.fill(call, nodes) {
             Ok(words) => words,
             Err(why) => {
+                injection.remark = Some("not run".to_owned());
                 injection.add_evidence(false, format!("{why}; the command was not run"));
                 return Ok(());
             }
@@ -63,6 +67,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             .first()
             .filter(|_| self.cluster.is_external())
         {
+            injection.remark = Some("not run".to_owned());
             injection.add_evidence(
                 false,
                 format!("{} was still away, so the command was not run", self.name(node)),
@@ -71,17 +76,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
         self.user_commands.insert(injection.number, nodes);
         let (began, mut interrupt) = (self.now(), self.interrupt.clone());
-        tokio::select! {
-            ran = execute(&words, call.timeout) => injection.notes(ran?),
-            () = wait_for_interrupt(&mut interrupt) => {
-                injection.notes("the command was killed at the interrupt");
-                return Ok(());
-            }
-        }
+        let ran = tokio::select! { ran = execute(&words, call.timeout) => ran?,
+        () = wait_for_interrupt(&mut interrupt) => {
+            injection.notes("the command was killed at the interrupt");
+            return Ok(()); } };
         let deadline = self.now() + to_nanos(within);
         loop {
             let signs = self.monitor.signs().since(began);
             if !signs.is_empty() {
+                injection.notes(ran);
                 signs
                     .into_iter()
                     .for_each(|sign| injection.add_evidence(true, sign));
@@ -92,7 +95,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 let advice = "if its effect comes later, raise `within`";
                 injection.add_evidence(
                     false,
-                    format!("for {} after the command, {what}; {advice}", Span(within)),
+                    format!("{ran}; for {} after that, {what}; {advice}", Span(within)),
                 );
                 return Ok(());
             }
@@ -130,7 +133,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         &self,
         call: CommandCall<'_>,
         nodes: NamedNodes,
-    ) -> std::result::Result<Vec<String>, &'static str> {
+    ) -> std::result::Result<CommandLine, &'static str> {
         let mut wanted = call
             .words
             .iter()
@@ -153,15 +156,43 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 NodePart::Port => port,
             })
         };
-        let fill = |word: &String| {
+        let fill = |word: &String, with_variables: bool| {
             // This also has the secrets among the variables masked.
             let plain = variables::fill(word);
+            let value =
+                |name: &str| of_node(name).or_else(|| variables::value(name).filter(|_| with_variables));
             match NodePlaceholder::all_in(word).next() {
-                Some(_) => template::fill(word, &|name| of_node(name).or_else(|| variables::value(name))),
-                None => plain,
+                Some(_) => template::fill(word, &value),
+                None if with_variables => plain,
+                None => word.clone(),
             }
         };
-        Ok(call.words.iter().map(fill).collect())
+        let filled =
+            |with_variables| Vec::from_iter(call.words.iter().map(|word| fill(word, with_variables)));
+        Ok(CommandLine {
+            words: filled(true),
+            written: filled(false),
+        })
+    }
+}
+
+/// A command for certain nodes.
+struct CommandLine {
+    words: Vec<String>,
+    /// With the names of its variables in the place of their values.
+    written: Vec<String>,
+}
+
+impl CommandLine {
+    /// What the command has printed, without its secrets and the values of its variables.
+    fn masked(&self, printed: &str) -> String {
+        let names = self.written.iter().flat_map(|word| variables::names(word));
+        names.fold(mask_known(printed), |text, name| match std::env::var(name) {
+            Ok(value) if value.len() >= HIDDEN_VALUE_BYTES_MIN => {
+                text.replace(&value, &format!("{{env.{name}}}"))
+            }
+            _ => text,
+        })
     }
 }
 
@@ -178,8 +209,11 @@ impl Drop for Unfinished {
 }
 
 /// Runs a program, and demands the exit code 0. The result and the error say what it has printed.
-async fn execute(words: &[String], limit: Duration) -> Result<String> {
-    let shown = mask_known(&record::format::command(&mask_options(words)));
+async fn execute(line: &CommandLine, limit: Duration) -> Result<String> {
+    let (words, shown) = (
+        &line.words,
+        mask_known(&record::format::command(&mask_command(&line.written))),
+    );
     let not_run = |error: std::io::Error| ClusterError::here(format!("cannot run `{shown}`: {error}"));
     // Not a pipe, which a process in the background would keep open.
     let mut output = tempfile::tempfile().map_err(not_run)?;
@@ -204,7 +238,7 @@ async fn execute(words: &[String], limit: Duration) -> Result<String> {
         .or_else(|_| output.seek(SeekFrom::Start(0)))
         .map_err(not_run)?;
     output.read_to_end(&mut printed).map_err(not_run)?;
-    let printed = match Log::new(&mask_known(&String::from_utf8_lossy(&printed)))
+    let printed = match Log::new(&line.masked(&String::from_utf8_lossy(&printed)))
         .excerpt()
         .join(" | ")
     {

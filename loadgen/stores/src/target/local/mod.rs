@@ -134,6 +134,8 @@ impl fmt::Display for Description {
 pub struct LocalCluster {
     target: Arc<dyn Target>,
     nodes: Vec<LocalNode>,
+    /// Of the nodes that take clients.
+    endpoints: Vec<String>,
     description: Description,
     folder: PathBuf,
     supervisor: Supervisor,
@@ -195,7 +197,18 @@ impl LocalCluster {
         let view = ClusterView::of_plan(&plan, startup.as_deref(), installed.clone());
         let client = target.for_cluster(&view);
         let client = client.unwrap_or_else(|| Arc::clone(target));
-        let probe = ReadinessProbe::new(&client, launch, &plan, &view.nodes);
+        let takes_clients = |node: usize| {
+            startup
+                .as_ref()
+                .is_none_or(|startup| startup.file().takes_clients(node))
+        };
+        let for_clients = view
+            .nodes
+            .iter()
+            .enumerate()
+            .filter(|(node, _)| takes_clients(*node));
+        let for_clients = Vec::from_iter(for_clients.map(|(_, node)| node.clone()));
+        let probe = ReadinessProbe::new(&client, launch, &plan, &for_clients);
         let status = probe
             .wait(&supervisor, startup.as_deref())
             .await
@@ -204,6 +217,7 @@ impl LocalCluster {
         Ok(LocalCluster {
             target: client,
             nodes: nodes(&view, &pids),
+            endpoints: for_clients.iter().map(|node| node.endpoint.clone()).collect(),
             description: Description {
                 scheme,
                 software: launch.software(&status),
@@ -235,7 +249,7 @@ impl LocalCluster {
 
     /// Client addresses of the nodes, as host:port.
     pub fn endpoints(&self) -> Vec<String> {
-        self.nodes.iter().map(|node| node.address.clone()).collect()
+        self.endpoints.clone()
     }
 
     /// Name and process id of each node.

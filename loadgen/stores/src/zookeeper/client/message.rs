@@ -27,6 +27,8 @@ pub(super) enum Message<'a> {
         value: Option<&'a str>,
         version: i32,
     },
+    /// Removes a znode of any version.
+    Remove { path: &'a str },
     /// Creates a znode.
     Create { path: &'a str, value: Option<&'a str> },
 }
@@ -38,6 +40,7 @@ impl Message<'_> {
             Message::Sync => 9,
             Message::Get { .. } => 4,
             Message::Set { .. } => 5,
+            Message::Remove { .. } => 2,
             // `create2`, whose answer contains the metadata.
             Message::Create { .. } => 15,
         };
@@ -55,6 +58,10 @@ impl Message<'_> {
                     put_text(Some(path), out);
                     put_text(value, out);
                     put_int(version, out);
+                }
+                Message::Remove { path } => {
+                    put_text(Some(path), out);
+                    put_int(ANY_VERSION, out);
                 }
                 Message::Create { path, value } => {
                     put_text(Some(path), out);

@@ -9,6 +9,7 @@
 //! * **Writes** are linearizable, and so is the answer of a compare-and-swap or deletion that changes nothing.
 //! * A deleted key remains as a znode without data. ZooKeeper counts the versions of a new znode from 0 again, so a
 //!   compare-and-swap could otherwise replace the value of a znode that was deleted and created in the meantime.
+//!   `?delete=remove` removes the znode, and is only for the cleanup after a run.
 //! * The index of an answer is a zxid: that of the key's last change if a value was found, otherwise the last one that the
 //!   node has processed. The term is the epoch of the leader.
 //! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on
@@ -28,6 +29,7 @@ use std::sync::Arc;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
+use crate::store::REMOVING;
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use session::{BeforeRead, Response, Session};
@@ -70,12 +72,18 @@ impl Target for Zookeeper {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[SYNC, CHROOT]
+        &[SYNC, CHROOT, REMOVING.0]
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
         Some(Box::new(
-            Session::new(credential, self.before_read).below(&self.chroot),
+            Session::new(credential, self.before_read)
+                .below(&self.chroot)
+                .removing(
+                    self.settings
+                        .get(REMOVING.0)
+                        .is_some_and(|value| value == REMOVING.1),
+                ),
         ))
     }
 
@@ -137,6 +145,13 @@ impl Target for Zookeeper {
     fn launch(&self) -> Option<&dyn Launch> {
         Some(self)
     }
+}
+
+/// The epoch of the last change that a node has applied, from its status.
+pub(super) fn epoch(status: &[u8]) -> Option<u64> {
+    let text = String::from_utf8_lossy(status);
+    let zxid = text.lines().find_map(|line| line.strip_prefix("Zxid: 0x"))?;
+    Some(u64::from_str_radix(zxid, 16).ok()? >> 32)
 }
 
 fn chroot(given: &str) -> Result<String, String> {

@@ -30,6 +30,7 @@ enum Step {
     Read,
     /// Change the znode with this version.
     Change(i32),
+    Remove,
     Create,
     /// Create the ancestor whose path has this length.
     CreateParent(usize),
@@ -64,6 +65,15 @@ impl Operation {
         }
     }
 
+    /// Makes a deletion remove the znode. It then reads, and so reports that nothing was there.
+    pub(super) fn removing(self, removes: bool) -> Operation {
+        let removes = removes && matches!(self.call, Call::Delete { .. });
+        Operation {
+            step: if removes { Step::Remove } else { self.step },
+            ..self
+        }
+    }
+
     /// The next message.
     pub(super) fn message(&self) -> Message<'_> {
         let path = &self.path;
@@ -73,6 +83,7 @@ impl Operation {
         };
         match self.step {
             Step::Read => Message::Get { path },
+            Step::Remove => Message::Remove { path },
             Step::Change(version) => Message::Set { path, value, version },
             Step::Create => Message::Create { path, value },
             Step::CreateParent(length) => Message::Create {
@@ -100,7 +111,9 @@ impl Operation {
             (Step::Change(_) | Step::Create, OK) => return Ok(Next::Written),
             (Step::Change(_), NO_NODE) if is_put => Step::Create,
             (Step::Create, NODE_EXISTS) if is_put => Step::Change(ANY_VERSION),
-            (Step::Change(_), NO_NODE | BAD_VERSION) | (Step::Create, NODE_EXISTS) => {
+            (Step::Change(_), NO_NODE | BAD_VERSION)
+            | (Step::Create, NODE_EXISTS)
+            | (Step::Remove, OK | NO_NODE) => {
                 self.is_current = true;
                 Step::Read
             }

@@ -21,6 +21,8 @@ pub(super) struct Session {
     credential: Option<Secret>,
     /// The parent znode of all keys.
     parent: String,
+    /// Whether a deletion removes its znode.
+    removes: bool,
     before_read: BeforeRead,
     phase: Phase,
     /// The ID of the server.
@@ -74,6 +76,7 @@ impl Session {
         Session {
             credential: credential.map(Secret::new),
             parent: PARENT.to_owned(),
+            removes: false,
             before_read,
             phase: Phase::Connecting,
             server: 0,
@@ -81,6 +84,10 @@ impl Session {
             pending: VecDeque::new(),
             not_synced: None,
         }
+    }
+
+    pub(super) fn removing(self, removes: bool) -> Session {
+        Session { removes, ..self }
     }
 
     /// Keeps all znodes below this path.
@@ -186,7 +193,7 @@ impl Codec for Session {
                         BeforeRead::RefusedWrite => self.send(Purpose::RefusedWrite, out),
                     }
                 }
-                Purpose::Operation(number, Operation::new(&self.parent, call))
+                Purpose::Operation(number, Operation::new(&self.parent, call).removing(self.removes))
             }
         };
         self.send(purpose, out);
