@@ -60,6 +60,15 @@ etcd/disk-error-exit.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['allowed after a disk error']
 
+# A drill on Kubernetes deletes the pod of the leader, which comes back at another address.
+etcd/drill-pod-deletion.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, watches, scans, integrity, converges, no_crashes, faults_effective, traffic,
+      recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+
 # A finding in 3.4.16: two writes are acknowledged during a stalled sync, and lost with the power.
 etcd/early-acknowledgement.tar.gz:
   exit_code: 1
@@ -436,6 +445,15 @@ mongodb/rollback.tar.gz:
   anomalies: [[lost-writes, 17]]
   says: ['the failover from n1 to n3']
 
+# A drill with TLS and a password asks the leader of the stream to step down.
+nats/drill-step-down.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, index_order, linearizable_writes, monotonic_reads, integrity, converges, no_crashes,
+      faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+
 # A finding in 2.9.10: two swaps from one revision both succeed, without any fault.
 nats/lost-updates.tar.gz:
   exit_code: 1
@@ -504,6 +522,15 @@ postgres/clock-jump.tar.gz:
     pass: [lost_writes, integrity, converges, no_crashes, traffic, recovers_within, serves_clients, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
   anomalies: [[stale-reads, 339]]
+
+# A drill with TLS and a password switches over to the synchronous standby, without Patroni.
+postgres/drill-switchover.tar.gz:
+  exit_code: 0
+  checks:
+    pass: [linearizable, lost_writes, integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients,
+      serves_again, lost_appends, isolation]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
 
 # Two failovers lose commits, as the manual says. n3 finds a key absent that it had deleted itself, while n2 still leads too.
 postgres/failback.tar.gz:
@@ -642,6 +669,16 @@ redis/demanded-writes.tar.gz:
     pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, nodes_serve, serves_again]
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, elections_end]
   anomalies: [[lost-writes, 44]]
+
+# A drill with TLS and a password runs `SENTINEL FAILOVER`. The old primary takes writes for 11 s more, which are lost.
+redis/drill-sentinel-failover.tar.gz:
+  exit_code: 0
+  checks:
+    not-promised: [linearizable, lost_writes]
+    pass: [integrity, converges, no_crashes, faults_effective, traffic, recovers_within, serves_clients, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
+      elections_end]
+  anomalies: [[lost-writes, 166]]
 
 # With `appendfsync: everysec`, a power loss takes the writes since the last sync.
 redis/every-second.tar.gz:

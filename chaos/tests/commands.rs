@@ -51,6 +51,7 @@ fn every_command_and_flag_copes() {
         slow_examples: &[
             "hunt --engine sim",
             "bench",
+            "drill raft://127.0.0.1:1 --allow-faults",
             "shrink ../stale",
             "up",
             "doctor ../store.yaml",
@@ -59,6 +60,8 @@ fn every_command_and_flag_copes() {
         outputs: &[
             "run --junit",
             "run --summary",
+            "drill --junit",
+            "drill --summary",
             "hunt --junit",
             "hunt --summary",
             "check --export",

@@ -27,7 +27,7 @@ const PARTS: [&str; 11] = [
 ];
 
 /// The fields that faults share. They are described once.
-const TIMING: [&str; 6] = ["at", "for", "every", "times", "when", "until"];
+const TIMING: [&str; 7] = ["at", "for", "every", "times", "when", "until", "of"];
 
 /// The elements of an array; none if it is absent.
 fn elements(array: &Value) -> &[Value] {

@@ -150,14 +150,22 @@ fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
             "found a list for `target`",
         ),
         (scenario, fault("kill: { when: [a] }"), "leader == n2"),
-        (scenario, fault("kill"), "allowed: target, at, for"),
+        (
+            scenario,
+            fault("kill"),
+            "allowed: target, settings, programs, release, at, for",
+        ),
         (scenario, fault("pause, kill"), "`pause` has no fields"),
         (
             scenario,
             rest("faults:\n- partition # soon\nseed: 1"),
             "allowed: shape",
         ),
-        (scenario, fault("kill: leader"), "allowed: target, at, for"),
+        (
+            scenario,
+            fault("kill: leader"),
+            "allowed: target, settings, programs, release, at, for",
+        ),
         (scenario, rest("cluster: 3"), "allowed: nodes, target, with"),
         (
             scenario,

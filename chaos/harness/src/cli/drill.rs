@@ -18,6 +18,7 @@ use super::selection::{Conditions, ScenarioSource, SelectedScenario};
 use super::store_args::{DrillAccessArgs, StoreArgs, parse_setting};
 use super::{scale_args, session, usage_error};
 use crate::scenario::{Rate, Refusal, Span};
+use crate::workloads::WorkloadFlags;
 
 /// The load before the first command, with which its cost is compared.
 const WARM_UP: Duration = Duration::from_secs(5);
@@ -78,12 +79,8 @@ pub(super) struct DrillArgs {
     /// Operations per second.
     #[arg(short, long, value_name = "RATE", default_value = "200", value_parser = scale_args::rate, help_heading = "Load and checks")]
     rate: Rate,
-    /// Also run transactions, and check their isolation.
-    #[arg(long, help_heading = "Load and checks")]
-    transactions: bool,
-    /// Also take locks, and check that none has two holders.
-    #[arg(long, help_heading = "Load and checks")]
-    locks: bool,
+    #[command(flatten)]
+    workloads: WorkloadFlags,
     /// Demand every check: an anomaly fails the drill even if the manual of the store allows it.
     #[arg(long, help_heading = "Load and checks")]
     strict: bool,
@@ -115,10 +112,8 @@ impl DrillArgs {
             "workload": { "rate": self.rate, "fresh_keys": "50%" },
             "checks": {},
         });
-        for (is_wanted, workload) in [(self.transactions, "transactions"), (self.locks, "locks")] {
-            if is_wanted {
-                scenario["workload"][workload] = json!({});
-            }
+        for workload in self.workloads.chosen() {
+            scenario["workload"][workload] = json!({});
         }
         if let Some(deadline) = self.recovers_within {
             scenario["checks"]["recovers_within"] = json!(deadline);

@@ -27,6 +27,7 @@ mod links;
 mod members;
 mod namespaces;
 mod node_names;
+mod observers;
 mod peer_router;
 mod process;
 mod relocation;
@@ -48,7 +49,7 @@ use tokio::net::TcpListener;
 
 use crate::node::ChildNode;
 use crate::proxy::FaultProxy;
-use crate::store::{LocalNetwork, NodeOptions, Observer, Protocol, SAMPLE_TIMEOUT, Store, StoreKind};
+use crate::store::{LocalNetwork, NodeOptions, Protocol, SAMPLE_TIMEOUT, Store, StoreKind};
 use deployment::Deployment;
 use encryption::Encryption;
 use namespaces::Namespaces;
@@ -144,7 +145,7 @@ pub struct Cluster {
     /// The versions with which nodes have come back, in their order.
     later_versions: Vec<String>,
     /// Set if nothing else is known of the cluster.
-    url: Option<crate::scenario::Access>,
+    url: Option<crate::store::Access>,
     /// Declared after the nodes, so that its alias outlives them.
     folder: PlainFolder,
 }
@@ -416,9 +417,14 @@ impl Cluster {
     pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
         /// Nothing is under load yet, and each node is only asked once.
         const LIMIT: Duration = Duration::from_secs(5);
+        let of_url = self
+            .url
+            .as_ref()
+            .map(|access| stores::endpoints::client::settings_of(&access.url).clone());
+        let client = of_url.unwrap_or_default();
         for node in 0..self.plan.seats.len() {
             let address = self.address_for_clients(node);
-            let asked = self.kind.settings_in_force(&address, self.security());
+            let asked = self.kind.settings_in_force(&address, self.security(), &client);
             if let Ok(Some(settings)) = tokio::time::timeout(LIMIT, asked).await {
                 return Some(settings);
             }
@@ -550,47 +556,6 @@ impl Cluster {
             Some(Protocol::TLS)
         } else {
             self.kind.protocol(number).filter(|_| !is_refused)
-        }
-    }
-
-    /// Whether the nodes are observed at their ports for clients, because the run has no other, or the usual one is closed.
-    fn is_observed_by_client(&self) -> bool {
-        let lacks_port =
-            |external: &external::ExternalCluster| external.listening(0, self.kind.observed_port()).is_none();
-        self.is_at_url() || self.external().is_some_and(lacks_port)
-    }
-
-    /// An observer for each node, in the order of the nodes.
-    pub(crate) fn observers(&self) -> Vec<Box<dyn Observer>> {
-        let nodes: Vec<_> = self.nodes.iter().map(|node| self.observed(node)).collect();
-        if self.is_observed_by_client() {
-            return stores::store::observe_by_client(&self.kind, &self.target, &nodes, self.security());
-        }
-        self.kind
-            .observers(&self.plan, &self.target, &nodes, self.security())
-    }
-
-    /// A new observer for a node that has moved.
-    pub(crate) fn observer_of(&self, node: usize) -> Option<Box<dyn Observer>> {
-        self.observers().into_iter().nth(node)
-    }
-
-    /// The name of a node, and the direct address at which it is observed.
-    fn observed(&self, node: &NodeProcess) -> (String, String) {
-        let number = self.plan.seats.iter().position(|seat| seat.name == node.name());
-        if let Some(number) = number.filter(|_| self.is_observed_by_client()) {
-            return (node.name().to_owned(), self.address_for_clients(number));
-        }
-        let port = node.node_spec().ports[self.kind.observed_port()];
-        (node.name().to_owned(), format!("127.0.0.1:{port}"))
-    }
-
-    /// Checks that need more information than the nodes provide, each with the reason.
-    pub fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
-        if self.is_observed_by_client() {
-            url::UNSUPPORTED_BY_CLIENT
-        } else {
-            self.kind.unsupported_checks()
         }
     }
 

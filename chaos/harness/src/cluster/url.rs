@@ -14,7 +14,7 @@ use super::encryption::Encryption;
 use super::{Cluster, ClusterConfig, ClusterError, NodeProcess, SETTLE_POLL_INTERVAL, SharedPid};
 use crate::node::AddressNode;
 use crate::proxy::FaultProxy;
-use crate::scenario::Access;
+use crate::store::Access;
 use crate::store::{NodeOptions, Settings};
 
 /// The time for a sample, which may need a new connection with TLS and a login, over any distance.

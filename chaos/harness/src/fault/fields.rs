@@ -122,9 +122,6 @@ macro_rules! fields {
                 $($(#[$($meta)*])* pub $field: $type,)*
                 $($(#[$($only_meta)*])* pub $only: $only_type,)?
                 $($last)*
-                /// Limits `target` to the nodes of this kind, in a store file with `kinds`.
-                #[serde(default, skip_serializing_if = "Option::is_none")]
-                pub of: Option<Spanned<String>>,
                 /// Start time, from the start of the load.
                 pub at: Spanned<Span>,
                 $(
@@ -145,6 +142,9 @@ macro_rules! fields {
                 /// After `at`, waits until this condition holds, for example `leader == n2`.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 pub when: Option<Spanned<Condition>>,
+                /// Limits `target` to the nodes of this kind, in a store file with `kinds`.
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                pub of: Option<Spanned<String>>,
             }
 
             impl $name {

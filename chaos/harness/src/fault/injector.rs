@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
+use super::label::{label, label_with_kinds};
 use super::restarts::Restarts;
 use super::target::TargetPicker;
 use super::{Fault, InjectedFault, PlannedFault};
@@ -545,29 +546,6 @@ impl Fault {
 pub(crate) fn condition_never_held(fault: &PlannedFault) -> String {
     let when = fault.when.map_or_else(String::new, |when| when.to_string());
     format!("{when} never held; nothing was done")
-}
-
-/// One line for reports: the fault with its target as resolved.
-fn label(fault: &PlannedFault, names: &[String]) -> String {
-    let targets = names.join(" ");
-    let asked = fault.aim();
-    match asked == targets || names.is_empty() {
-        true => fault.kind.describe(&asked),
-        false if fault.kind.node_effects().adds_member => fault.kind.describe(&targets),
-        false => fault.kind.describe(&format!("{asked} {targets}")),
-    }
-}
-
-/// Like [`label`], with the kinds of the targets; `None` if the store has no kinds, or the fault names one.
-fn label_with_kinds(testbed: &impl Testbed, fault: &PlannedFault, nodes: &[usize]) -> Option<String> {
-    let mut kinds: Vec<&str> = nodes
-        .iter()
-        .map(|node| testbed.kind_of(*node))
-        .collect::<Option<_>>()?;
-    kinds.dedup();
-    let names = Vec::from_iter(nodes.iter().map(|node| testbed.name(*node)));
-    let is_telling = fault.of.is_none() && fault.target != crate::syntax::Target::All && !kinds.is_empty();
-    is_telling.then(|| format!("{} ({})", label(fault, &names), kinds.join(", ")))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ mod fields;
 mod impairment;
 pub(crate) mod injector;
 mod kind;
+mod label;
 mod limits;
 mod list;
 mod listed;

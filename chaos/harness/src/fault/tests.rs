@@ -72,6 +72,10 @@ fn a_kind_has_the_same_fields_in_a_list_and_in_a_step() {
         assert_eq!(ListedFault::deserialize(&written).ok().as_ref(), Some(&fault));
         let fields = written[fault.kind.name()].as_object_mut();
         fields.expect("a fault is written below its name").remove("at");
+        if fault.kind.name() == "command" {
+            assert!(Step::deserialize(&written).is_err(), "an episode has no commands");
+            continue;
+        }
         let step = Step::deserialize(&written).unwrap_or_else(|error| panic!("{written}: {error}"));
         assert_eq!(step.kind, fault.kind);
         assert_eq!(serde_json::to_value(&step).ok(), Some(written));

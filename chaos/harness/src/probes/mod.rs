@@ -95,6 +95,8 @@ pub(crate) struct Prober<C> {
     written: Written,
     /// The ids of the sessions so far.
     sessions: BTreeSet<u64>,
+    /// The nodes that a command or an operator may have ended for good.
+    gone: Vec<String>,
     report: ProbeReport,
 }
 
@@ -130,7 +132,12 @@ impl<C> Prober<C> {
             recent: Vec::new(),
             written: Written::default(),
             sessions: BTreeSet::new(),
+            gone: Vec::new(),
         }
+    }
+
+    pub(crate) fn leave_out(&mut self, gone: &[String]) {
+        self.gone = gone.to_vec();
     }
 
     pub(crate) fn into_report(self) -> ProbeReport {
@@ -201,6 +208,7 @@ impl<C> Prober<C> {
         for (node, runs) in testbed.running().into_iter().enumerate() {
             let why = match runs {
                 _ if self.clients.may_be_damaged(testbed, node) => "its files were damaged or restored",
+                _ if self.gone.contains(&testbed.name(node)) => "it had stopped answering",
                 false => "it did not run",
                 true => continue,
             };

@@ -8,15 +8,14 @@ use std::time::Duration;
 
 use engine::KeyNames;
 use loadgen::{Answer, Client, WorkloadConfig};
-use stores::target::TransactionOptions;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::Run;
 use crate::clients::session_key;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Service;
-use crate::workloads::KeyRegistry;
+use crate::workloads::{KeyRegistry, delete_lists};
 
 /// Key of the first and the last write, which are not part of the history.
 const PROBE_KEY: &str = "whitewater-probe";
@@ -28,9 +27,6 @@ const KEYS_PER_SECOND: u64 = 100;
 const DELETE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Keys that are deleted concurrently.
 const DELETES_CONCURRENT_MAX: usize = 16;
-/// Lists that one statement deletes, and its timeout.
-const LISTS_PER_DELETE: usize = 500;
-const LISTS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct Keys {
@@ -183,32 +179,6 @@ impl Keys {
             "not all keys of this run could be deleted within {limit:?}; delete those that begin with `{prefix}`"
         ))
     }
-}
-
-/// Deletes the lists of transactions at any node that takes writes, if the store keeps them apart. Returns whether none is left.
-async fn delete_lists(service: &Service, keys: &[String]) -> bool {
-    let options = TransactionOptions {
-        timeout: DELETE_TIMEOUT,
-        security: service.client_security(),
-    };
-    'nodes: for node in &service.nodes {
-        let Some(mut client) = service.target.transactions(&node.endpoint, &options) else {
-            return true;
-        };
-        for keys in keys.chunks(LISTS_PER_DELETE) {
-            let Some(deletion) = client.delete_lists(keys) else {
-                return true;
-            };
-            if !timeout(LISTS_TIMEOUT, deletion)
-                .await
-                .is_ok_and(|deleted| deleted.is_ok())
-            {
-                continue 'nodes;
-            }
-        }
-        return true;
-    }
-    false
 }
 
 /// Deletes keys. Returns whether none of them was there. The client of a store file never says so: in a repeated round, it is enough if

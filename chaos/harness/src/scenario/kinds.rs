@@ -85,13 +85,7 @@ pub(super) fn check(scenario: &Scenario, problems: &mut Vec<Problem>) {
             ),
         }
     }
-    let workload = &scenario.workload;
-    let pinned = workload
-        .groups
-        .iter()
-        .map(|group| group.at)
-        .chain(workload.transactions.iter().map(|all| all.at));
-    for at in pinned {
+    for at in scenario.workload.places_of_clients() {
         if let At::Node(number) = at.value
             && !scenario.takes_clients(usize::from(number) - 1)
         {

@@ -105,7 +105,7 @@ pub(crate) use parse::{NamedChecks, Overrides};
 pub(crate) use scale::Scale;
 pub(crate) use services::{AtEachNode, Services};
 pub(crate) use upgrade::NewRelease;
-pub(crate) use url::{Access, masked_url, names_nodes};
+pub(crate) use url::{masked_url, names_nodes};
 
 /// File in a run folder: the scenario with all defaults and random choices written out.
 pub(crate) const SCENARIO_FILE: &str = "scenario.yaml";

@@ -245,7 +245,7 @@ fn variables_in(path: &[&str], overrides: Overrides<'_>) -> Variables {
             Variables::Required
         }
         // The URL is checked once it is known to be used.
-        ["about"] | ["cluster", "url"] => Variables::Allowed,
+        ["cluster", "url"] => Variables::Allowed,
         _ => Variables::Refused,
     }
 }

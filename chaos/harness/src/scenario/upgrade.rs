@@ -58,7 +58,14 @@ impl Scenario {
             }
         }
         if is_named && !is_used {
-            let problem = Problem::error(None, "no fault has `release: new`, so nothing would be upgraded");
+            let to = new
+                .programs
+                .map(|directory| format!(" to {}", directory.display()))
+                .unwrap_or_default();
+            let problem = Problem::error(
+                None,
+                format!("no fault has `release: new`, so nothing would be upgraded{to}"),
+            );
             return Err(
                 problem.note("run the scenario `upgrade`, or leave out --upgrade-to and --upgrade-with")
             );

@@ -1,39 +1,18 @@
 //! A scenario for a running cluster of which only the URL is known: a *drill*.
 
 use std::path::Path;
-use std::sync::Arc;
 
-use hosts::security::client::Security;
 use hosts::variables;
-use loadgen::target::Target;
-use stores::endpoints::client::{client_with, settings_of};
+use stores::endpoints::client::settings_of;
 use stores::endpoints::{Endpoints, split_file};
 
 use super::{Cluster, Problem, Scenario, Setting, Store};
-use crate::store::{Assumption, Settings};
+use crate::store::{Access, Assumption};
 
 /// A run calls the addresses `n1` to `n9`.
 const ADDRESSES_MAX: usize = 9;
 /// The size of the cluster behind fewer addresses, as far as its guarantees depend on it.
 const MEMBERS_MIN: u32 = 3;
-
-/// How clients reach the cluster that a URL names.
-#[derive(Debug, Clone)]
-pub(crate) struct Access {
-    pub(crate) url: Endpoints,
-    pub(crate) security: Security,
-    settings: Settings,
-}
-
-impl Access {
-    /// The client, with these settings in the place of those of the scenario.
-    pub(crate) fn client(&self, changed: Settings) -> Result<Arc<dyn Target>, String> {
-        client_with(
-            &self.url,
-            &self.settings.clone().into_iter().chain(changed).collect(),
-        )
-    }
-}
 
 /// Whether a value of `--target` names running nodes, and not only a store.
 pub(crate) fn names_nodes(target: &str) -> bool {

@@ -112,3 +112,13 @@ impl Scenario {
         loads.fold((0, 0.0), |sum, more| (sum.0 + more.0, sum.1 + more.1))
     }
 }
+
+impl super::Workload {
+    /// Where the clients of each group and of each workload connect.
+    pub(super) fn places_of_clients(&self) -> impl Iterator<Item = super::Spanned<super::At>> {
+        self.groups
+            .iter()
+            .map(|group| group.at)
+            .chain(self.transactions.iter().map(|all| all.at))
+    }
+}

@@ -1,5 +1,6 @@
 //! The store that a scenario names. The package `stores` starts and observes it.
 
+mod access;
 #[cfg(test)]
 mod example;
 mod file;
@@ -14,6 +15,7 @@ use storefile::StoreFile;
 use stores::store::StoreInfo;
 use stores::target::Installed;
 
+pub(crate) use access::Access;
 pub(crate) use network::LocalNetwork;
 pub(crate) use referenced_files::referenced_files;
 pub(crate) use storefile::model::Assumption;

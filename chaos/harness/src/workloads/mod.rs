@@ -8,6 +8,7 @@
 
 mod checks;
 mod clients;
+mod flags;
 mod keys;
 mod kind;
 mod plan;
@@ -21,10 +22,12 @@ use serde::{Deserialize, Deserializer};
 
 pub(crate) use self::checks::Rules;
 pub(crate) use self::clients::{Clients, Start};
+pub(crate) use self::flags::WorkloadFlags;
 pub(crate) use self::keys::KeyRegistry;
 use self::kind::Entry;
 pub(crate) use self::kind::Kind;
 pub(crate) use self::plan::{Plan, Switch};
+pub(crate) use self::transactions::delete_lists;
 pub(crate) use self::trial::{Mistake, Trial};
 use self::workload::Workload;
 use crate::syntax::Spanned;

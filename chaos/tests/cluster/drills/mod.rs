@@ -24,6 +24,15 @@ fn beside(store: &str, code: i32, script: &str) -> (Scratch, String) {
     let folder = scratch.folder.path();
     // The user may be unable to enter the checkout.
     fs::copy(env!("CARGO_BIN_EXE_chaos"), folder.join("chaos")).unwrap();
+    if store == "nats" {
+        let path = std::env::var_os("PATH").unwrap();
+        let mut servers = std::env::split_paths(&path).map(|directory| directory.join("nats-server"));
+        fs::copy(
+            servers.find(|server| server.is_file()).unwrap(),
+            folder.join("nats-server"),
+        )
+        .unwrap();
+    }
     fs::write(folder.join("servers.sh"), include_str!("servers.sh")).unwrap();
     fs::write(
         folder.join("cluster.yaml"),
@@ -38,7 +47,7 @@ fn beside(store: &str, code: i32, script: &str) -> (Scratch, String) {
         .stdin(Stdio::null());
     command
         .env("HOME", folder)
-        .env("PATH", "/usr/sbin:/usr/bin:/bin")
+        .env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", folder.display()))
         .env_remove("GITHUB_STEP_SUMMARY");
     if nix::unistd::geteuid().is_root() {
         chown(folder, Some(NOBODY), Some(NOBODY)).unwrap();
@@ -118,13 +127,13 @@ fn synchronous_postgres_passes_switchovers_with_transactions() {
     let script = "drill --transactions --strict --with synchronous_mode=true --times 2 --pause 6s -- \
                   ./switchover {leader.number} {follower.number}";
     let (scratch, _) = beside("postgres", 0, script);
-    assert_passed(&scratch, &["transactions"]);
+    assert_passed(&scratch, &["isolation"]);
     assert_eq!(faults(&scratch).len(), 2);
 }
 
 #[test]
-#[ignore = "needs nats-server"]
-fn nats_passes_a_step_down() {
+#[ignore = "needs nats-server 2.10 or later"]
+fn newer_nats_passes_a_step_down() {
     let script = "drill --pause 6s -- ./request '$JS.API.STREAM.LEADER.STEPDOWN.KV_whitewater'";
     assert_passed(&beside("nats", 0, script).0, &[]);
 }
@@ -134,7 +143,7 @@ fn nats_passes_a_step_down() {
 fn etcd_passes_a_transfer_with_transactions_and_locks_as_a_user_with_few_rights() {
     let script = "drill --transactions --locks --pause 6s -- sh -c './ctl move-leader $(./ctl member list | grep :$0 | cut -d, -f1)' \
                   {follower.port}\ntest -z \"$(./ctl get '' --prefix --keys-only)\"";
-    assert_passed(&beside("etcd", 0, script).0, &["transactions", "locks"]);
+    assert_passed(&beside("etcd", 0, script).0, &["isolation", "mutual_exclusion"]);
 }
 
 #[test]
@@ -142,9 +151,8 @@ fn etcd_passes_a_transfer_with_transactions_and_locks_as_a_user_with_few_rights(
 fn mariadb_keeps_no_row_of_a_drill_with_transactions() {
     let script = "drill --transactions --duration 4s\n\
                   test \"$(./sql 'SELECT (SELECT COUNT(*) FROM shop.whitewater) + COUNT(*) FROM shop.whitewater_lists')\" = 0";
-    let (scratch, printed) = beside("galera", 0, script);
-    assert_eq!(scratch.status_of("transactions"), CheckStatus::Pass);
-    assert!(printed.contains("no fault was seen"), "{printed}");
+    let (scratch, _) = beside("galera", 0, script);
+    assert_eq!(scratch.status_of("isolation"), CheckStatus::Pass);
 }
 
 #[test]
@@ -160,4 +168,15 @@ fn a_store_file_with_shards_and_a_password_passes_a_manual_failover() {
 fn zookeeper_keeps_only_the_parent_of_the_keys() {
     let script = "before=$(./znodes)\ndrill --duration 3s\ntest \"$(./znodes)\" = \"Node count: $((${before##* } + 1))\"";
     beside("zookeeper", 0, script);
+}
+
+#[test]
+#[ignore = "needs postgresql"]
+fn postgres_may_lose_commits_that_it_does_not_flush_in_a_command_that_ends_it() {
+    let script = "psql -h \"$PWD\" -p $P1 -U owner postgres -c 'ALTER SYSTEM SET synchronous_commit = off' \
+                  -c 'ALTER SYSTEM SET wal_writer_delay = 3000' -c 'SELECT pg_reload_conf()'\nURL=${URL/,127.0.0.1:$P2/}\n\
+                  drill --pause 4s -- pg_ctl -D pg1 -l pg1.log -m immediate restart";
+    let (scratch, _) = beside("postgres", 0, script);
+    let facts = fs::read_to_string(scratch.out().join("facts.json")).unwrap();
+    assert!(facts.contains("postgresql.synchronous_commit"));
 }

@@ -13,7 +13,7 @@ use crate::variables;
 pub enum Variables {
     /// It is replaced, and the variable has to be set.
     Required,
-    /// It is replaced even if the variable is not set, or the field is a sentence for people.
+    /// It is replaced even if the variable is not set.
     Allowed,
     /// Nothing would replace it.
     Refused,

@@ -26,9 +26,7 @@ pub(crate) fn misplaced_variables(file: &StoreFile) -> Vec<Problem> {
     let checks = [file, file.for_load()].map(|view| super::check_all(view, &file.text));
     let templates = Vec::from_iter(checks.into_iter().flat_map(|check| check.templates));
     let rule = |path: &[&str], place: Option<Location>| match path {
-        ["install" | "holds" | "settings", ..] | ["loadgen", "settings", ..] | [.., "source"] => {
-            Variables::Allowed
-        }
+        ["holds" | "settings", ..] | ["loadgen", "settings", ..] => Variables::Allowed,
         // The texts within a body are checked as parts of it.
         [outer @ .., _] if outer.contains(&"json") => Variables::Allowed,
         _ if templates.contains(&place) => Variables::Allowed,

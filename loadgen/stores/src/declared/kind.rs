@@ -216,8 +216,13 @@ impl StoreKind for DeclaredStore {
         Box::pin(parts::is_settled(self.file, &self.launcher.settings, plan, limit))
     }
 
-    fn settings_in_force<'a>(&'a self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
-        Box::pin(async move { self.inspector?.settings_in_force(address, security).await })
+    fn settings_in_force<'a>(
+        &'a self,
+        address: &'a str,
+        security: &'a Security,
+        client: &'a Settings,
+    ) -> Answer<'a, Settings> {
+        Box::pin(async move { self.inspector?.settings_in_force(address, security, client).await })
     }
 
     fn introduction<'a>(
@@ -229,6 +234,11 @@ impl StoreKind for DeclaredStore {
             Some(inspector) => inspector.introduction(address, security),
             None => Box::pin(std::future::ready(Ok(None))),
         }
+    }
+
+    fn leads_by_status(&self, status: &[u8]) -> bool {
+        super::answer::NodeReport::decode(status)
+            .is_ok_and(|report| report.role == Some(record::Role::Leader))
     }
 
     fn term_in_status(&self, status: &[u8]) -> Option<u64> {

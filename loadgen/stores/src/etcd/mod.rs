@@ -82,7 +82,12 @@ impl Inspector for EtcdInspector {
     }
 
     /// A member reports only its command line.
-    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        address: &'a str,
+        security: &'a Security,
+        _: &'a Settings,
+    ) -> Answer<'a, Settings> {
         #[derive(Deserialize)]
         struct Started {
             cmdline: Vec<String>,

@@ -116,9 +116,16 @@ impl Inspector for GaleraInspector {
         })
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        address: &'a str,
+        security: &'a Security,
+        login: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(async move {
-            let mut connection = Connection::open(address, &as_client(security)).await.ok()?;
+            let mut connection = Connection::open_as(address, &as_client(security), login)
+                .await
+                .ok()?;
             let mut settings = Settings::new();
             for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
                 let query = format!(

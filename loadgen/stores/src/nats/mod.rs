@@ -66,7 +66,12 @@ impl Inspector for NatsInspector {
     }
 
     /// Servers before version 2.10 neither have nor report `sync_interval`.
-    fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        address: &'a str,
+        _: &'a Security,
+        _: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(async move {
             let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)
                 .await?

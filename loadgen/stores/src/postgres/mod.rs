@@ -127,9 +127,14 @@ impl Inspector for PatroniInspector {
         Box::pin(observe::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        address: &'a str,
+        security: &'a Security,
+        login: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(async move {
-            client::connection::settings(address, &as_client(security), &guarantees::DURABILITY)
+            client::connection::settings(address, &as_client(security), login, &guarantees::DURABILITY)
                 .await
                 .ok()
         })

@@ -79,7 +79,12 @@ impl Inspector for RedisInspector {
         Box::pin(sentinel::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        address: &'a str,
+        security: &'a Security,
+        _: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(async move {
             let mut connection = Connection::open(address, &as_client(security)).await.ok()?;
             let mut settings = Settings::new();

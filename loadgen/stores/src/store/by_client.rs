@@ -10,7 +10,6 @@ use hosts::security::client::{Security, with_token};
 use record::{NodeSample, Role};
 
 use super::{Answer, Observer, StoreKind, observe_each};
-use crate::declared::answer::NodeReport;
 use crate::target::{NodeConnection, NodeStatus, Target};
 use crate::wire::{self, Options};
 
@@ -77,8 +76,7 @@ impl ClientObserver {
             .sharding()
             .map(|sharding| sharding.shards(status))
             .unwrap_or_default();
-        // The client of a store file reports a role, and no names.
-        let reports_lead = NodeReport::decode(status).is_ok_and(|report| report.role == Some(Role::Leader));
+        let reports_lead = self.kind.leads_by_status(status);
         if reports_lead {
             leader.clone_from(&self.address);
         }
@@ -106,17 +104,19 @@ struct Terms {
     term: u64,
     /// The last leader that was named at this address.
     leader: String,
-    /// Whether the last answer at this address was a follower's.
-    has_followed: bool,
+    /// Whether the last answer at this address was a leader's.
+    has_led: bool,
 }
 
 impl Terms {
-    /// The term of a node in a cluster with shards, where one begins whenever a follower has become a leader.
+    /// The term of a node in a cluster with shards, where each leader gets one of its own.
     fn observe_role(&mut self, leads: bool) -> u64 {
-        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
-        let was_promoted = std::mem::replace(&mut self.has_followed, !leads) && leads;
-        latest.0 = latest.0.max(1) + u64::from(was_promoted);
-        latest.0
+        if !std::mem::replace(&mut self.has_led, leads) && leads {
+            let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+            latest.0 += 1;
+            self.term = latest.0;
+        }
+        self.term
     }
 
     /// The term of a node that names this leader, or none.
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn with_shards_only_a_promotion_begins_a_term() {
+    fn with_shards_each_promotion_begins_a_term() {
         let mut one = Terms::default();
         let mut other = one.clone();
         assert_eq!(
@@ -151,7 +151,7 @@ mod tests {
                 one.observe_role(false),
                 one.observe_role(true)
             ],
-            [1, 1, 1, 2]
+            [1, 2, 1, 3]
         );
     }
 

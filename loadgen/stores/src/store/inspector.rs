@@ -34,7 +34,12 @@ pub(crate) trait Inspector: fmt::Debug + Sync {
         Box::pin(std::future::ready(Some(())))
     }
 
-    fn settings_in_force<'a>(&self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(
+        &self,
+        _address: &'a str,
+        _: &'a Security,
+        _: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(std::future::ready(None))
     }
 

@@ -133,7 +133,14 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     }
 
     /// The settings that decide the guarantees, as far as the node with this address for clients reports them.
-    fn settings_in_force<'a>(&'a self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    ///
+    /// The settings of the client may name a user and a database.
+    fn settings_in_force<'a>(
+        &'a self,
+        _address: &'a str,
+        _: &'a Security,
+        _client: &'a Settings,
+    ) -> Answer<'a, Settings> {
         Box::pin(std::future::ready(None))
     }
 
@@ -197,6 +204,11 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// cluster. An error says why it cannot be tested.
     fn introduction<'a>(&'a self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
         Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// Whether a status says that its node leads, although it names no node.
+    fn leads_by_status(&self, _status: &[u8]) -> bool {
+        false
     }
 
     /// The term in the status that a client gets, if that is more reliable than the name of the leader there.

@@ -5,11 +5,11 @@
 
 mod command;
 mod control;
+mod log;
 mod ready;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
@@ -22,7 +22,6 @@ use nix::unistd::Pid;
 use proxy::netns::Namespace;
 use server::clock::{Clock as _, OsClock};
 use server::faults::{self, Answer, Loss};
-use stores::target::Log;
 use tokio::process::Command;
 use tokio::time::timeout;
 use tracer::{Request, Watch};
@@ -240,26 +239,6 @@ impl ChildNode {
 
     fn child_error(&self, error: &ChildError) -> NodeError {
         self.process_error(error.to_string())
-    }
-
-    fn open_log(&self) -> Result<File, NodeError> {
-        let open = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&self.node_spec.log);
-        open.map_err(|source| self.log_error(source))
-    }
-
-    /// The errors and last lines that the node's last process has logged.
-    fn cause_in_log(&self) -> String {
-        Log::read(&self.node_spec.log, self.log_from).cause()
-    }
-
-    fn log_error(&self, source: io::Error) -> NodeError {
-        NodeError::Folder {
-            path: self.node_spec.log.clone(),
-            source,
-        }
     }
 
     /// The error for a process that was killed, but not by this suite.

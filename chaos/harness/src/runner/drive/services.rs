@@ -94,6 +94,9 @@ impl Driver<'_> {
             let deadline = record
                 .recovery_limit(scenario)
                 .max(record.convergence_limit(scenario));
+            if scenario.is_drill() {
+                prober.leave_out(&record.overdue_nodes);
+            }
             prober.last_round(testbed, deadline.unwrap_or_default()).await;
         }
     }

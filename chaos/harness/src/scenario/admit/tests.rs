@@ -230,19 +230,19 @@ fn pods_get_no_signals() {
 }
 
 #[test]
-fn only_nodes_of_some_stores_can_be_tested_with_tls() {
+fn every_external_cluster_can_be_tested_with_tls() {
     let folder = tempfile::tempdir().unwrap_or_else(|error| panic!("{error}"));
     let ca = folder.path().join("ca.pem");
     let issued = rcgen::generate_simple_self_signed(["db1".to_owned()]);
     let issued = issued.unwrap_or_else(|error| panic!("{error}"));
     std::fs::write(&ca, issued.cert.pem()).unwrap_or_else(|error| panic!("{error}"));
     let running = format!("{{ tls: {{ ca: {} }} }}", ca.display());
-    assert_eq!(refused_if_external(&running, "cluster: { target: etcd }"), "");
-    let refused = refused_if_external(&running, "cluster: { target: raft }");
-    assert!(
-        refused.contains("an external cluster of raft cannot be tested with `tls`; "),
-        "{refused}"
-    );
+    for store in stores::builtin::names().into_iter().chain(["raft"]) {
+        assert_eq!(
+            refused_if_external(&running, &format!("cluster: {{ target: {store} }}")),
+            ""
+        );
+    }
 }
 
 #[test]

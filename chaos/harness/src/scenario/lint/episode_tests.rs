@@ -85,8 +85,7 @@ fn mistakes_around_steps_are_marked() {
     }
     for (rest, words) in [
         (
-            "background: [latency: { target: all, delay: 1ms }]".to_owned(),
-            "there are none",
+            "background: [pause: { target: n2 }]".to_owned(), "from serving",
         ),
         (
             format!("background: [pause: {{ target: n2 }}]\nepisodes: [{{ name: e, {kill} }}]"),

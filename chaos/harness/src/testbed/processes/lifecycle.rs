@@ -10,7 +10,7 @@ use super::{HostMonitor, Processes, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterConfig, OnPrepared, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
-use crate::scenario::Access;
+use crate::store::Access;
 use crate::store::QuotaGauge;
 use crate::store::Settings;
 use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};

@@ -5,7 +5,7 @@ use std::ops::DerefMut;
 use std::process::Stdio;
 use std::time::Duration;
 
-use edges::secrets::{mask_command, mask_known};
+use edges::secrets::{MASK, mask_command, mask_known};
 use hosts::{template, variables};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -121,7 +121,9 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
 
     fn named_nodes(&self, injection: &mut Injection<'_>) -> NamedNodes {
         let (leader, running) = (self.monitor.leader(), self.running());
-        let followers = (0..running.len()).filter(|node| running[*node] && Some(*node) != leader);
+        let leaders = self.monitor.log().leaders();
+        let followers = (0..running.len())
+            .filter(|node| running[*node] && Some(*node) != leader && !leaders.contains(node));
         NamedNodes {
             leader,
             follower: followers.choose(injection.rng),
@@ -187,7 +189,15 @@ impl CommandLine {
     /// What the command has printed, without its secrets and the values of its variables.
     fn masked(&self, printed: &str) -> String {
         let names = self.written.iter().flat_map(|word| variables::names(word));
-        names.fold(mask_known(printed), |text, name| match std::env::var(name) {
+        let words = self.words.iter().zip(mask_command(&self.words));
+        let secrets = words.filter_map(|(word, masked)| {
+            let (before, after) = masked.split_once(MASK)?;
+            word.strip_prefix(before)?
+                .strip_suffix(after)
+                .filter(|secret| !secret.is_empty())
+        });
+        let printed = secrets.fold(mask_known(printed), |text, secret| text.replace(secret, MASK));
+        names.fold(printed, |text, name| match std::env::var(name) {
             Ok(value) if value.len() >= HIDDEN_VALUE_BYTES_MIN => {
                 text.replace(&value, &format!("{{env.{name}}}"))
             }

@@ -1,6 +1,7 @@
 //! `workload.transactions`: clients that run transactions on lists. `chaos/docs/transactions.md` is the manual.
 
 mod checks;
+mod cleanup;
 mod clients;
 mod generator;
 mod history;
@@ -16,6 +17,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use stores::store::Guarantees;
 
+pub(crate) use self::cleanup::delete_lists;
 pub(crate) use self::history::Transaction;
 use self::history::events;
 use super::checks::Found;

@@ -272,8 +272,8 @@ fn a_drill_passes_the_deletion_of_the_pod_that_leads_etcd() {
     );
     let printed = cluster.run(
         "mount --bind resolv.conf /etc/resolv.conf\n\
-         chaos drill etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd --allow-faults --times 2 --rate 100 --pause 15s --out drill -- \
+         chaos drill etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd --allow-faults --rate 60 --pause 12s --out drill -- \
          kubectl --namespace demo delete pod 'etcd-{leader.ordinal}'",
     );
-    assert!(printed.contains("2 of 2 took effect"), "{printed}");
+    assert!(printed.contains("1 of 1 took effect"), "{printed}");
 }

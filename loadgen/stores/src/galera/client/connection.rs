@@ -12,11 +12,16 @@ pub(crate) struct Connection(DirectConnection<Session>);
 impl Connection {
     /// Connects and logs in.
     pub(crate) async fn open(address: &str, security: &Security) -> Result<Connection, String> {
-        let session = Session::for_queries(sql::Login::new(
-            security.credential(),
-            &Settings::new(),
-            default_login(),
-        ));
+        Connection::open_as(address, security, &Settings::new()).await
+    }
+
+    /// Like [`Connection::open`], with the user and the database that the settings of a client name.
+    pub(crate) async fn open_as(
+        address: &str,
+        security: &Security,
+        login: &Settings,
+    ) -> Result<Connection, String> {
+        let session = Session::for_queries(sql::Login::new(security.credential(), login, default_login()));
         Ok(Connection(
             DirectConnection::open(address, security, session).await?,
         ))

@@ -11,8 +11,13 @@ use crate::wire::Security;
 const SERVER_PREFIX: &str = "postgresql.";
 
 /// The server's values of the settings `names`, which are spelled as in a scenario.
-pub(crate) async fn settings(address: &str, security: &Security, names: &[&str]) -> Result<Settings, String> {
-    let login = sql::Login::new(security.credential(), &Settings::new(), default_login());
+pub(crate) async fn settings(
+    address: &str,
+    security: &Security,
+    login: &Settings,
+    names: &[&str],
+) -> Result<Settings, String> {
+    let login = sql::Login::new(security.credential(), login, default_login());
     let mut connection = DirectConnection::open(address, security, Session::new(login)).await?;
     let mut settings = Settings::new();
     for name in names {

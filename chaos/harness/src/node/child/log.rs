@@ -1,0 +1,31 @@
+//! The file to which a child node prints.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+
+use stores::target::Log;
+
+use super::ChildNode;
+use crate::node::NodeError;
+
+impl ChildNode {
+    pub(super) fn open_log(&self) -> Result<File, NodeError> {
+        let open = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(&self.node_spec.log);
+        open.map_err(|source| self.log_error(source))
+    }
+
+    /// The errors and last lines that the node's last process has logged.
+    pub(super) fn cause_in_log(&self) -> String {
+        Log::read(&self.node_spec.log, self.log_from).cause()
+    }
+
+    pub(super) fn log_error(&self, source: io::Error) -> NodeError {
+        NodeError::Folder {
+            path: self.node_spec.log.clone(),
+            source,
+        }
+    }
+}
