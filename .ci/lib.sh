@@ -262,7 +262,7 @@ install_mysql() { conda_tool mysqld mysql-server=9.6.0; }
 
 # What `chaos/tests/cluster/places/kubernetes/cluster.sh` starts.
 install_kubernetes() {
-    packages containerd containernetworking-plugins crun etcd-server busybox-static iproute2 nftables openssl
+    packages containerd containernetworking-plugins crun etcd-server etcd-client busybox-static iproute2 nftables openssl
     conda_tool 'kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl' kubernetes-{server,client}=1.34.3
     conda_tool coredns coredns=1.8.4
 }

@@ -60,7 +60,7 @@ etcd/disk-error-exit.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
   says: ['allowed after a disk error']
 
-# A drill on Kubernetes deletes the pod of the leader, which comes back at another address.
+# A drill on Kubernetes, with TLS and a password, deletes the pod of the leader, which comes back at another address.
 etcd/drill-pod-deletion.tar.gz:
   exit_code: 0
   checks:

@@ -27,7 +27,7 @@ const PARTS: [&str; 11] = [
 ];
 
 /// The fields that faults share. They are described once.
-const TIMING: [&str; 7] = ["at", "for", "every", "times", "when", "until", "of"];
+const COMMON: [&str; 7] = ["at", "for", "every", "times", "when", "until", "of"];
 
 /// The elements of an array; none if it is absent.
 fn elements(array: &Value) -> &[Value] {
@@ -168,23 +168,23 @@ impl<'a> Page<'a> {
             "That is `faults: [kill: { … }, …]`, `faults: random`, `faults: { random: [KIND, …] }` with [these kinds](#random-kind), or [`faults: { episodes: 2 }`](episodes.md#drawn-episodes).",
         );
         let timed = self.defined("Kill");
-        self.paragraph("### Timing");
+        self.paragraph("### Common fields");
         self.paragraph("Each fault has these fields, unless its section says otherwise.");
-        self.fields(timed, &TIMING);
+        self.fields(timed, &COMMON);
         let mut described = vec!["Faults", "Fault"];
         for choice in elements(&self.defined("Fault")["oneOf"]) {
             let name = choice["required"][0].as_str().unwrap();
             let definition = definition(&choice["properties"][name]).unwrap();
             let fault = self.defined(definition);
             let is_shared = |field: &&str| {
-                TIMING.contains(field) && fault["properties"][field] == timed["properties"][field]
+                COMMON.contains(field) && fault["properties"][field] == timed["properties"][field]
             };
             self.paragraph(&format!("### `{name}`"));
             self.paragraph(&description(choice));
             let mut own = field_names(fault);
             own.retain(|field| !is_shared(field));
             self.fields(fault, &own);
-            let mut lacking = TIMING
+            let mut lacking = COMMON
                 .into_iter()
                 .filter(|field| fault["properties"][field].is_null())
                 .peekable();
@@ -215,7 +215,7 @@ impl<'a> Page<'a> {
             let (_, fault) = faults.iter().find(|(fault, _)| fault == name).unwrap();
             let own = |object: &'a Value| {
                 let mut names = field_names(object);
-                names.retain(|field| !shared.contains(field) && !TIMING.contains(field));
+                names.retain(|field| !shared.contains(field) && !COMMON.contains(field));
                 names
             };
             assert_eq!(

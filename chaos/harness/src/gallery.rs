@@ -437,8 +437,8 @@ mod tests {
         let files: BTreeSet<String> = files
             .map(|file| file.unwrap().file_name().into_string().unwrap())
             .collect();
-        let names = scenarios().filter(|one| one.text.contains(&format!("\nname: {}\n", one.name)));
-        let included: BTreeSet<String> = names.map(|one| format!("{}.yaml", one.name)).collect();
+        let names = scenarios().map(|one| one.load(None).unwrap().name.value);
+        let included: BTreeSet<String> = names.map(|name| format!("{name}.yaml")).collect();
         assert_eq!(included, files);
     }
 

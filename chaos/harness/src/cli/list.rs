@@ -8,7 +8,7 @@ use reports::count;
 use super::selection::{ScenarioSource, checkout_folder, scenario_files};
 use super::{print_stdout, usage_error};
 use crate::gallery;
-use crate::scenario::{Faults, INCLUDED, NewRelease, Overrides, ScenarioError, UPGRADE};
+use crate::scenario::{Faults, INCLUDED, Overrides, ScenarioError};
 
 /// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
 /// that is in it, and the gallery needs other stores.
@@ -61,16 +61,7 @@ fn matches(row: &serde_json::Value, filter: Option<&str>) -> bool {
 }
 
 fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError> {
-    // `upgrade` cannot be read without a new release.
-    let is_upgrade = matches!(source, ScenarioSource::BuiltIn(included) if included.name == UPGRADE.name);
-    let upgrade = NewRelease {
-        programs: is_upgrade.then(|| std::path::Path::new(".")),
-        settings: &[],
-    };
-    let scenario = source.load(Overrides {
-        upgrade,
-        ..Overrides::default()
-    })?;
+    let scenario = source.load(Overrides::without_run())?;
     Ok(serde_json::json!({
         "file": source.to_string(),
         "name": scenario.name.value,

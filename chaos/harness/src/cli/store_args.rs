@@ -187,6 +187,7 @@ pub(super) struct UpgradeArgs {
 impl UpgradeArgs {
     pub(super) fn release(&self) -> NewRelease<'_> {
         NewRelease {
+            is_optional: false,
             programs: self.upgrade_to.as_deref(),
             settings: &self.upgrade_with,
         }

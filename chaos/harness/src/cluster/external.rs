@@ -249,6 +249,11 @@ impl Cluster {
         plan
     }
 
+    /// Whether requests of an operator have the names of the run, because the members of an external cluster report none.
+    pub(crate) fn lacks_own_names(&self) -> bool {
+        self.identities.iter().any(Option::is_none)
+    }
+
     /// Puts the proxies between external nodes, and waits until they respond.
     pub(crate) async fn intercept_links(&mut self) -> Result<(), ClusterError> {
         self.redirect_through(&self.links).await?;

@@ -7,7 +7,6 @@ use record::effects::{Closes, FaultEffect, OnData, OnProcess};
 use tracer::Watch;
 
 use super::Fault;
-use crate::monitor::STOPPED_ANSWERING;
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
 use crate::syntax::Links;
@@ -127,18 +126,8 @@ impl Fault {
     /// What this fault did to the targets of `window`, under a load of so many bytes a second.
     pub(crate) fn effect(&self, window: &FaultWindow, deviations: &[Deviation], load: u64) -> FaultEffect {
         let effects = self.node_effects();
-        // What a command or an operator has done to nodes that all fell silent may have been a crash.
-        let fell_silent = |node: &String| {
-            let sign = format!("{node} {STOPPED_ANSWERING}");
-            window
-                .evidence
-                .iter()
-                .any(|evidence| evidence.what.starts_with(&sign))
-        };
         let process = match effects.process {
-            _ if matches!(self, Fault::Command(_)) && window.targets.iter().all(fell_silent) => {
-                OnProcess::Killed
-            }
+            _ if deviations.contains(&Deviation::AllFellSilent) => OnProcess::Killed,
             Process::Runs if effects.data == Data::Kept => OnProcess::Ran,
             Process::Paused => OnProcess::Paused,
             Process::Ends if effects.is_graceful => OnProcess::Stopped,

@@ -23,7 +23,7 @@ use crate::syntax::{Condition, Occurrence, Quantity, to_nanos};
 
 pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
-pub(crate) use signs::{Disturbance, STOPPED_ANSWERING, Signs};
+pub(crate) use signs::{Disturbance, Signs};
 
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);

@@ -12,9 +12,6 @@ const GAP_MIN: Nanos = SECOND;
 /// Signs with less time between them belong to one fault.
 const FAULT_GAP_MIN: Nanos = 5 * SECOND;
 
-/// What the sign of a silent node says after its name.
-pub(crate) const STOPPED_ANSWERING: &str = "stopped answering";
-
 /// The signs so far. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Signs(Arc<Mutex<State>>);
@@ -41,6 +38,17 @@ struct Sign {
     kind: Kind,
     period: Period,
     what: String,
+}
+
+impl Sign {
+    /// A node is seen to change between two samples, of which the first may precede the command.
+    fn began_after(&self, time: Nanos) -> bool {
+        match self.kind {
+            Kind::NewTerm(_) => self.period.until >= time,
+            Kind::Silence(_) => self.period.until >= time && self.period.from + GAP_MIN >= time,
+            Kind::SeveralLeaders | Kind::Errors => self.period.from >= time,
+        }
+    }
 }
 
 /// Signs that belong together.
@@ -73,7 +81,7 @@ impl Signs {
             if let Some((answered, _)) = before {
                 state.is_silent[node] = true;
                 state.add(Kind::Silence(node), answered, at, || {
-                    format!("{name} {STOPPED_ANSWERING} at {}", seconds(answered))
+                    format!("{name} stopped answering at {}", seconds(answered))
                 });
             }
             return;
@@ -113,18 +121,20 @@ impl Signs {
     /// The signs that began after this time, as sentences.
     pub(crate) fn since(&self, since: Nanos) -> Vec<String> {
         let state = self.lock();
-        // A node is seen to change between two samples, of which the first may precede the command.
-        let is_new = |sign: &&Sign| match sign.kind {
-            Kind::NewTerm(_) => sign.period.until >= since,
-            Kind::Silence(_) => sign.period.until >= since && sign.period.from + GAP_MIN >= since,
-            Kind::SeveralLeaders | Kind::Errors => sign.period.from >= since,
+        let new = state.signs.iter().filter(|sign| sign.began_after(since));
+        new.map(|sign| sign.what.clone()).collect()
+    }
+
+    /// Whether each node has stopped answering at some time in this period.
+    pub(crate) fn all_fell_silent(&self, period: Period) -> bool {
+        let state = self.lock();
+        let signs = || {
+            state
+                .signs
+                .iter()
+                .filter(|sign| sign.began_after(period.from) && sign.period.from <= period.until)
         };
-        state
-            .signs
-            .iter()
-            .filter(is_new)
-            .map(|sign| sign.what.clone())
-            .collect()
+        (0..state.names.len()).all(|node| signs().any(|sign| sign.kind == Kind::Silence(node)))
     }
 
     /// The nodes that have answered before, and do not now.
@@ -224,6 +234,20 @@ mod tests {
         let signs = signs_of(["llllllllll", "f---------"]);
         assert_eq!((signs.since(0).len(), signs.since(3 * SECOND).len()), (1, 0));
         assert_eq!(signs.silent_nodes(), [1]);
+    }
+
+    #[test]
+    fn all_nodes_have_fallen_silent_only_if_none_has_answered_throughout() {
+        let period = Period {
+            from: SECOND,
+            until: 5 * SECOND,
+        };
+        assert!(signs_of(["llll--llll", "ffff---fff"]).all_fell_silent(period));
+        assert!(!signs_of(["llll--llll", "ffffffffff"]).all_fell_silent(period));
+        assert!(!signs_of(["llll--llll", "f---------"]).all_fell_silent(Period {
+            from: 2 * SECOND,
+            ..period
+        }));
     }
 
     #[test]

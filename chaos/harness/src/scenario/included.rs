@@ -1,6 +1,6 @@
 //! The built-in scenarios: the files of `chaos/scenarios`, compiled into the program.
 
-use super::{Scenario, ScenarioError, Store};
+use super::{Overrides, Scenario, ScenarioError, Store};
 
 /// A built-in scenario.
 #[derive(Debug)]
@@ -97,7 +97,14 @@ impl Included {
 
     /// Parses the scenario; `store` replaces the store that it names.
     pub(crate) fn load(&self, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_for(self.name, self.text, store)
+        Scenario::parse_with(
+            self.name.as_ref(),
+            self.text,
+            Overrides {
+                store,
+                ..Overrides::without_run()
+            },
+        )
     }
 }
 

@@ -31,6 +31,15 @@ pub(crate) struct Overrides<'a> {
     pub(crate) upgrade: super::NewRelease<'a>,
 }
 
+impl Overrides<'_> {
+    /// For a scenario that is listed or copied: it may depend on flags of the run.
+    pub(crate) fn without_run() -> Self {
+        let mut overrides = Overrides::default();
+        overrides.upgrade.is_optional = true;
+        overrides
+    }
+}
+
 impl Scenario {
     /// Reads and validates a scenario file.
     pub fn load(path: &Path) -> Result<Scenario, ScenarioError> {

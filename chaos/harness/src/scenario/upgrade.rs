@@ -11,6 +11,8 @@ use crate::store::Settings;
 pub(crate) struct NewRelease<'a> {
     pub(crate) programs: Option<&'a Path>,
     pub(crate) settings: &'a [(String, String)],
+    /// Whether the scenario is read only to be listed or copied, which needs no release.
+    pub(crate) is_optional: bool,
 }
 
 impl Scenario {
@@ -43,7 +45,7 @@ impl Scenario {
             }
             *upgrade.settings = Some(release.with_value(Changes::default()));
             if *release == Release::New {
-                if !is_named {
+                if !is_named && !new.is_optional {
                     let note = "name the directory of its programs with --upgrade-to, or its settings with --upgrade-with";
                     return Err(Problem {
                         is_lack: true,

@@ -31,4 +31,6 @@ pub(crate) enum Deviation {
     EndedAfterError,
     /// The process outlived the errors of its disk.
     KeptRunning,
+    /// Every node stopped answering after a command, which may therefore have ended them all.
+    AllFellSilent,
 }

@@ -157,6 +157,18 @@ fn mariadb_keeps_no_row_of_a_drill_with_transactions() {
 
 #[test]
 #[ignore = "needs redis-server"]
+fn a_drill_by_hand_says_if_it_has_seen_no_fault() {
+    let (scratch, printed) = beside("redis", 0, "drill --duration 2s");
+    // On a busy machine, an operation may time out, which is a sign of a fault.
+    assert_eq!(
+        printed.contains("no fault was seen"),
+        faults(&scratch).is_empty(),
+        "{printed}"
+    );
+}
+
+#[test]
+#[ignore = "needs redis-server"]
 fn a_store_file_with_shards_and_a_password_passes_a_manual_failover() {
     let script = "drill --token-file token --pause 5s -- ./cli {follower.port} cluster failover";
     let (scratch, _) = beside("redis_cluster", 0, script);

@@ -1,5 +1,6 @@
 # Starts the member of the store `$1` that belongs to this host, `h1`, `h2` or `h3`, on the usual ports, with settings like those of
-# its manual. This stands for the service manager of a cluster that somebody else runs.
+# its manual. With `-tls` after its name, it accepts only TLS from clients.
+# This stands for the service manager of a cluster that somebody else runs.
 set -eu
 host=$(hostname)
 number=${host#h}
@@ -16,22 +17,58 @@ etcd_member() {
         --initial-cluster h1=http://10.77.0.11:2380,h2=http://10.77.0.12:2380,h3=http://10.77.0.13:2380
 }
 
-case $1 in
-etcd) etcd_member ;;
-redis | valkey)
+redis_member() {
     if $is_new; then
-        printf '%s\n' 'requirepass secret' 'masterauth secret' >server.conf
+        printf '%s\n' 'requirepass secret' 'masterauth secret' >>server.conf
         [ "$number" = 1 ] || echo 'replicaof 10.77.0.11 6379' >>server.conf
         printf 'sentinel %s\n' 'monitor shop 10.77.0.11 6379 2' 'down-after-milliseconds shop 2000' 'failover-timeout shop 5000' \
-            'auth-pass shop secret' >sentinel.conf
+            'auth-pass shop secret' >>sentinel.conf
     fi
     start "$1-server" /tmp/store/server.conf
     start "$1-server" /tmp/store/sentinel.conf --sentinel
+}
+nats_member() {
+    start nats-server --name "$host" --auth secret --jetstream --store_dir . --http_port 8222 --cluster_name shop \
+        --cluster "nats://$address:6222" --routes nats://10.77.0.11:6222,nats://10.77.0.12:6222,nats://10.77.0.13:6222 "$@"
+}
+
+case $1 in
+etcd) etcd_member ;;
+redis | valkey) redis_member "$1" ;;
+redis-tls)
+    # Its Sentinels speak TLS too. `DEBUG` is off, as it is by default.
+    if $is_new; then
+        printf '%s\n' 'port 0' 'tls-replication yes' 'tls-auth-clients no' 'tls-ca-cert-file /run/lab/ca.pem' \
+            "tls-cert-file /run/lab/$host.pem" "tls-key-file /run/lab/$host.key" | tee server.conf >sentinel.conf
+        echo 'tls-port 6379' >>server.conf
+        echo 'tls-port 26379' >>sentinel.conf
+    fi
+    redis_member redis
     ;;
-nats)
-    start nats-server --name "$host" --auth secret --jetstream --store_dir . --http_port 8222 --cluster_name shop --cluster "nats://$address:6222" \
-        --routes nats://10.77.0.11:6222,nats://10.77.0.12:6222,nats://10.77.0.13:6222
+nats-tls) nats_member --tls --tlscert "/run/lab/$host.pem" --tlskey "/run/lab/$host.key" ;;
+postgres-tls)
+    # A primary with synchronous standbys, and no Patroni.
+    PATH=$(dirname "$(ls -v /usr/lib/postgresql/*/bin/initdb | tail -n 1)"):$PATH
+    as_owner='setpriv --reuid postgres --regid postgres --clear-groups env HOME=/tmp/store'
+    if $is_new; then
+        cp "/run/lab/$host.pem" cert.pem
+        install -m 600 "/run/lab/$host.key" key.pem
+        echo secret >password
+        chown -R postgres .
+        if [ "$number" = 1 ]; then
+            $as_owner initdb --no-sync --locale C --pwfile password data >>log
+            printf '%s\n' 'hostssl all all all scram-sha-256' 'host replication all 10.77.0.0/24 trust' >data/pg_hba.conf
+            printf '%s\n' "listen_addresses = '*'" "unix_socket_directories = ''" 'dynamic_shared_memory_type = mmap' 'ssl = on' \
+                "ssl_cert_file = '/tmp/store/cert.pem'" "ssl_key_file = '/tmp/store/key.pem'" "synchronous_standby_names = 'ANY 1 (*)'" \
+                'wal_retrieve_retry_interval = 500' >>data/postgresql.conf
+        else
+            timeout 120 sh -c 'until pg_isready -q -h 10.77.0.11; do sleep 0.2; done'
+            $as_owner pg_basebackup -D data -h 10.77.0.11 -U postgres -R --no-sync --checkpoint fast
+        fi
+    fi
+    start $as_owner postgres -D /tmp/store/data
     ;;
+nats) nats_member ;;
 zookeeper)
     echo "$number" >myid
     printf '%s\n' dataDir=/tmp/store clientPort=2181 tickTime=500 initLimit=20 syncLimit=5 admin.enableServer=false >zoo.cfg

@@ -132,12 +132,17 @@ mod tests {
 
     #[test]
     fn only_the_name_changes() {
-        for original in INCLUDED {
+        for original in INCLUDED.iter().chain([&UPGRADE]) {
             for name in ["my-first", "007", "null"] {
                 let text = renamed(original, name);
                 let mut expected = original.load(None).unwrap();
                 expected.name = name.to_owned().into();
-                assert_eq!(Scenario::parse("new.yaml", &text).unwrap(), expected, "{text}");
+                let copy = Scenario::parse_with(
+                    "new.yaml".as_ref(),
+                    &text,
+                    crate::scenario::Overrides::without_run(),
+                );
+                assert_eq!(copy.unwrap(), expected, "{text}");
                 let pairs = text.lines().zip(original.text.lines());
                 let changed: Vec<&str> = pairs
                     .filter(|(new, old)| new != old)

@@ -9,7 +9,7 @@ use super::{Driver, Run, RunEvent};
 use crate::fault::{Fault, PlannedFault};
 use crate::monitor::Disturbance;
 use crate::syntax::{Span, Target, to_nanos};
-use crate::testbed::{Processes, Testbed, evidence_of};
+use crate::testbed::{Deviation, Processes, Testbed, evidence_of};
 use crate::verdict::RunRecord;
 
 /// In such a drill, an interrupt only ends the load, and the final reads follow. Returns what turns true then.
@@ -40,6 +40,11 @@ impl Driver<'_> {
             let from = period.from.saturating_sub(timeout).max(record.load.started);
             let is_over = period.until + timeout < record.load.ended;
             let kind = Fault::by_hand();
+            if self.monitor.signs().all_fell_silent(period) {
+                record
+                    .deviations
+                    .push((record.windows.len(), Deviation::AllFellSilent));
+            }
             record.evidence_counts.push(signs.len());
             record.windows.push(FaultWindow {
                 kind: kind.name().to_owned(),

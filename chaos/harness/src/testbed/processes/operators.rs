@@ -23,6 +23,7 @@ pub(super) struct Operator {
     kind: Arc<dyn StoreKind>,
     pub(super) plan: Plan,
     monitor: Monitor,
+    lacks_own_names: bool,
 }
 
 impl Operator {
@@ -33,6 +34,7 @@ impl Operator {
             kind: Arc::clone(cluster.kind()),
             plan: cluster.plan_for_operators(),
             monitor: monitor.clone(),
+            lacks_own_names: cluster.lacks_own_names(),
         })
     }
 
@@ -52,10 +54,17 @@ impl Operator {
         let leader = &self.plan.seats[leader].name;
         match observed(asked, leads).await {
             Ok(()) => evidence_of(true, format!("{leader} transferred leadership; {name} leads")),
-            Err(why) => evidence_of(
-                false,
-                format!("{leader} did not transfer leadership to {name}: {why}"),
-            ),
+            Err(why) => {
+                let hint = if self.lacks_own_names {
+                    "; the members do not report their names, so the request had those of the run"
+                } else {
+                    ""
+                };
+                evidence_of(
+                    false,
+                    format!("{leader} did not transfer leadership to {name}: {why}{hint}"),
+                )
+            }
         }
     }
 

@@ -14,11 +14,12 @@ use stores::target::Log;
 use tokio::time::{Instant, timeout};
 
 use super::{Processes, wait_for_interrupt};
+use crate::analysis::Period;
 use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::syntax::{Span, to_nanos};
 use crate::testbed::command::NodePart;
-use crate::testbed::{CommandCall, Injection, NodePlaceholder, Result, Testbed};
+use crate::testbed::{CommandCall, Deviation, Injection, NodePlaceholder, Result, Testbed};
 
 /// Of a longer output, only the end is shown.
 const OUTPUT_BYTES_MAX: i64 = 16 << 10;
@@ -88,6 +89,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 signs
                     .into_iter()
                     .for_each(|sign| injection.add_evidence(true, sign));
+                if self.monitor.signs().all_fell_silent(Period {
+                    from: began,
+                    until: self.now(),
+                }) {
+                    injection.deviates(
+                        Deviation::AllFellSilent,
+                        "no node kept answering, so the command counts as a crash of all nodes",
+                    );
+                }
                 return Ok(());
             }
             if self.now() >= deadline || !self.wait_until(self.now() + to_nanos(SAMPLE_INTERVAL)).await {

@@ -261,19 +261,6 @@ fn kill_and_pass(cluster: &Cluster, target: &str) {
 fn a_drill_passes_the_deletion_of_the_pod_that_leads_etcd() {
     let cluster = Cluster::start();
     cluster.write("etcd.yaml", include_str!("etcd.yaml"));
-    cluster.run("kubectl create namespace demo\nkubectl --namespace demo apply -f etcd.yaml");
-    cluster.wait_until_silent(
-        "kubectl --namespace demo wait --for condition=Ready pods etcd-0 etcd-1 etcd-2 > /dev/null",
-    );
-    // The new pod has a new address, which the cluster's name server knows.
-    cluster.write(
-        "resolv.conf",
-        "nameserver 10.78.0.1\nsearch demo.svc.cluster.local\n",
-    );
-    let printed = cluster.run(
-        "mount --bind resolv.conf /etc/resolv.conf\n\
-         chaos drill etcd://etcd-0.etcd,etcd-1.etcd,etcd-2.etcd --allow-faults --rate 60 --pause 12s --out drill -- \
-         kubectl --namespace demo delete pod 'etcd-{leader.ordinal}'",
-    );
+    let printed = cluster.run(include_str!("etcd_drill.sh"));
     assert!(printed.contains("1 of 1 took effect"), "{printed}");
 }

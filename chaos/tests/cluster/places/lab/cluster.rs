@@ -38,7 +38,7 @@ impl Lab {
         self.with_data(cluster)
     }
 
-    /// Five hosts, and on the first three a cluster of this built-in store that is about to serve.
+    /// Five hosts, and on the first three a cluster of this store of `any_store.sh` that is about to serve.
     pub(crate) fn with_running(store: &str) -> Lab {
         let lab = Lab::with_hosts();
         let script = fs::read_to_string(scripts().join("any_store.sh")).unwrap();
@@ -47,7 +47,12 @@ impl Lab {
             format!("set -- {store}\n{script}"),
         )
         .unwrap();
-        let login = match store {
+        let mut more = "token_file: token,".to_owned();
+        if store.ends_with("-tls") {
+            super::etcd::issue_certificates(lab.folder.path());
+            more += " tls: { ca: ca.pem },";
+        }
+        let login = match store.trim_end_matches("-tls") {
             "redis" | "valkey" | "nats" | "postgres" => Some("secret"),
             "galera" => Some("tester:secret"),
             _ => None,
@@ -57,7 +62,7 @@ impl Lab {
             fs::write(&token, login).unwrap();
             fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
             let text = fs::read_to_string(&place).unwrap();
-            fs::write(place, text.replace("restart:", "token_file: token, restart:")).unwrap();
+            fs::write(place, text.replace("restart:", &format!("{more} restart:"))).unwrap();
         }
         for (host, _) in ON_HOSTS {
             lab.on(host, "touch /etc/whitewater-allowed && sh /run/lab/store.sh");

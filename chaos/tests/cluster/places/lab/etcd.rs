@@ -86,7 +86,7 @@ impl Lab {
 }
 
 /// Writes the certificates of an authority, of all members, and of a client.
-fn issue_certificates(folder: &Path) {
+pub(super) fn issue_certificates(folder: &Path) {
     let mut authority = CertificateParams::new(Vec::new()).unwrap();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     authority.distinguished_name.push(DnType::CommonName, "lab");
