@@ -32,11 +32,11 @@ stores:
     refuse: [*forgets]
     known_bugs:
       - finding: nats-slow-rollback
-        scenarios: [leader-isolated, leader-kill]
+        scenarios: [leader-isolated, leader-kill, three-sites]
         versions: 2.15.3
         explains: [catches_up=liveness, converges=liveness, nodes_serve=liveness, recovers_within=liveness, serves_clients=liveness]
       - finding: nats-stalled-leader
-        scenarios: [leader-kill]
+        scenarios: [leader-kill, three-sites]
         versions: 2.15.3
         explains: [forbidden(failed-writes-applied), index_order=violation, linearizable=violation, online=violation]
 
