@@ -330,7 +330,7 @@ fn no_crate_opts_out_of_the_lints() {
 }
 
 #[test]
-fn the_tracer_has_three_uses_of_unsafe_code_and_explains_them() {
+fn the_tracer_has_four_uses_of_unsafe_code_and_explains_them() {
     let mut uses = Vec::new();
     for path in files("rs").into_iter().filter(|path| path.starts_with(TRACER)) {
         let (text, name) = (read(&path), path.file_name().unwrap().display());
@@ -345,7 +345,15 @@ fn the_tracer_has_three_uses_of_unsafe_code_and_explains_them() {
         uses.extend(found.map(|word| format!("{name}: {}", word.trim())));
     }
     uses.sort();
-    assert_eq!(uses, ["thread.rs: unsafe", "vdso.rs: asm!", "vdso.rs: unsafe"]);
+    assert_eq!(
+        uses,
+        [
+            "aarch64.rs: unsafe",
+            "thread.rs: unsafe",
+            "vdso.rs: asm!",
+            "vdso.rs: unsafe"
+        ]
+    );
 }
 
 #[test]

@@ -45,7 +45,7 @@ pub struct TracedArgs {
 pub enum TracerError {
     /// This processor is not supported.
     #[error(
-        "the tracer supports only x86-64, and this machine is {}",
+        "the tracer supports only x86-64 and aarch64, and this machine is {}",
         std::env::consts::ARCH
     )]
     Architecture,
@@ -64,7 +64,7 @@ impl TracerError {
     /// What a user can do if [`check`] fails.
     pub fn remedy(&self) -> &'static str {
         match self {
-            TracerError::Architecture => "run it on x86-64, or leave the fault out",
+            TracerError::Architecture => "run it on x86-64 or aarch64, or leave the fault out",
             TracerError::OtherUser(_) => {
                 "run it as another user than root, or give the container that capability"
             }
@@ -95,7 +95,7 @@ pub struct Tracer {
 impl Tracer {
     /// Starts a tracer. `executable` has the commands `node-tracer` and `node-traced`. The parent of `data` has to exist.
     pub fn start(executable: &Path, watch: Watch, data: &Path) -> Result<Tracer, TracerError> {
-        if !cfg!(target_arch = "x86_64") {
+        if !cfg!(any(target_arch = "x86_64", target_arch = "aarch64")) {
             return Err(TracerError::Architecture);
         }
         // The node may have another working directory.

@@ -12,6 +12,7 @@
 //! |---|---|
 //! | `client`, `protocol` | start the tracer process, and talk to it |
 //! | `engine` | follows the threads of the node |
+//! | `engine::abi` | has the registers and the numbers of calls of each architecture |
 //! | `engine::disk` | decodes calls on files, and applies the rules to them |
 //! | `engine::journal` | remembers what is not durable, and undoes it |
 //! | `engine::clock` | skews the readings of clocks, and translates timeouts |
@@ -23,7 +24,7 @@
 //! * The tracer touches only the process that it is given, and its descendants. They are killed when it ends.
 
 mod client;
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod engine;
 mod protocol;
 
@@ -34,8 +35,8 @@ pub use protocol::{
     SeenOperation, Skew, Watch,
 };
 
-/// Registers, the numbers of calls and the code for the vDSO are those of x86-64.
-#[cfg(not(target_arch = "x86_64"))]
+/// Registers, the numbers of calls and the code for the vDSO are those of x86-64 and aarch64.
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod engine {
     use std::io;
 

@@ -283,6 +283,8 @@ pub struct ClockReadings {
     pub wall: BTreeSet<String>,
     /// The readers of the monotonic clock.
     pub monotonic: BTreeSet<String>,
+    /// The programs that have set a timer which the tracer made due before their clock showed its time.
+    pub early_timers: BTreeSet<String>,
     /// How far the wall clock was ahead of the machine's at the end.
     pub ahead_ns: i64,
 }

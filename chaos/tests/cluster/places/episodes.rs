@@ -35,7 +35,7 @@ fn drawn_episodes_pass_on_an_external_cluster_and_leave_its_data_as_it_was() {
 }
 
 #[test]
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 #[ignore = "needs root and sshd (Debian: openssh-server)"]
 fn the_faults_of_the_tracer_are_proven_on_hosts() {
     use crate::traced::runs::{STORE, assert_proven, with_every_fault};

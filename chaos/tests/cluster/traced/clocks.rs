@@ -1,10 +1,14 @@
 //! Skewed clocks. A timeout that is not translated would last for hours here, so the deadline of an answer shows it.
 
+use std::fs;
+use std::process::{Command, Stdio};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use nix::sys::signal::Signal;
 use tracer::{FastClock, Request, Skew, Watch};
 
 use super::Probe;
+use crate::runs::signal;
 
 const CLOCKS: Watch = Watch {
     disks: false,
@@ -14,6 +18,13 @@ const CLOCKS: Watch = Watch {
     fast_clock: None,
 };
 const DAY: i64 = 24 * 3600;
+
+/// A probe that has the functions of `clocks.py`.
+fn with_raw_calls(watch: Watch) -> Probe {
+    let probe = Probe::start(watch);
+    probe.run(&format!("exec({:?}, globals())", include_str!("clocks.py")));
+    probe
+}
 
 impl Probe {
     fn skew(&self, jump: i64, rate: f64) {
@@ -31,13 +42,6 @@ impl Probe {
     }
 
     fn assert_ahead(&self, seconds: i64) {
-        let now = || {
-            SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap()
-                .as_secs_f64()
-                + seconds as f64
-        };
         // The first reading after a change comes from the tracer, and the others from the stub.
         for reading in [
             "time.time()",
@@ -45,12 +49,39 @@ impl Probe {
             "time.mktime(time.localtime())",
             "int(os.popen('bash -c \"echo \\$EPOCHSECONDS\"').read())",
         ] {
-            let (before, shown) = (now(), self.number(reading));
-            assert!(
-                (before - 1.1..now() + 0.1).contains(&shown),
-                "{reading}: {shown} at {before}"
-            );
+            self.assert_shows(reading, seconds);
         }
+    }
+
+    /// The reading is this many seconds ahead of the machine's wall clock.
+    fn assert_shows(&self, reading: &str, seconds: i64) {
+        let now = || {
+            SystemTime::now()
+                .duration_since(UNIX_EPOCH)
+                .unwrap()
+                .as_secs_f64()
+                + seconds as f64
+        };
+        let (before, shown) = (now(), self.number(reading));
+        assert!(
+            (before - 1.1..now() + 0.1).contains(&shown),
+            "{reading}: {shown} at {before}"
+        );
+    }
+
+    /// Returns when the probe sleeps in the kernel, or has answered already. A stop for the tracer has another state.
+    fn await_sleep(&self) {
+        testkit::eventually("a sleep", || {
+            let status = fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
+            status.contains("State:\tS").then_some(()).ok_or(status)
+        });
+    }
+
+    /// The answer of `wait_by`, which has to time out, unless this kernel is too old for the call.
+    fn assert_timed_out(&self, call: &str) {
+        let answer = self.answer();
+        let is_missing = answer == "ENOSYS" && call.starts_with("futex_wait");
+        assert!(answer == "True" || is_missing, "{call}: {answer}");
     }
 }
 
@@ -111,7 +142,7 @@ fn the_monotonic_clock_never_goes_back() {
             break;
         }
     }
-    std::fs::write(probe.data().join("end"), "").unwrap();
+    fs::write(probe.data().join("end"), "").unwrap();
     assert_eq!(probe.answer(), "0");
 }
 
@@ -143,4 +174,138 @@ fn a_fast_clock_counts_from_its_origin_and_is_what_a_healed_skew_returns_to() {
     probe.ask(Request::RemoveSkew(0));
     probe.run("time.sleep(12)");
     assert_fast(&probe);
+}
+
+#[test]
+fn each_way_to_read_the_wall_clock_is_skewed_and_counts_as_a_reading() {
+    let probe = with_raw_calls(CLOCKS);
+    for reading in [
+        "time_by('adjtimex')",
+        "time_by('clock_adjtime', time.CLOCK_REALTIME)",
+        "time_of_day(by_kernel=True)",
+        "time_of_day(by_kernel=False)",
+        // CLOCK_REALTIME_COARSE and CLOCK_REALTIME_ALARM.
+        "time.clock_gettime(5)",
+        "time.clock_gettime(8)",
+    ] {
+        probe.skew(DAY, 1.0);
+        probe.assert_shows(reading, DAY);
+        probe.assert_shows(reading, DAY);
+        let readers = probe.ask(Request::RemoveSkew(0)).readings.wall;
+        assert_eq!(Vec::from_iter(readers), ["python3"], "{reading}");
+        probe.assert_shows(reading, 0);
+    }
+    assert_eq!(
+        probe.evaluate("time_by('clock_adjtime', time.CLOCK_MONOTONIC)"),
+        "ENOTSUP"
+    );
+}
+
+#[test]
+fn each_absolute_wait_follows_a_jump() {
+    let probe = with_raw_calls(Watch {
+        drift: false,
+        ..CLOCKS
+    });
+    for jump in [DAY, -DAY] {
+        probe.skew(jump, 1.0);
+        for call in ["clock_nanosleep", "futex", "futex_wait", "futex_waitv", "timerfd"] {
+            assert_eq!(
+                probe.evaluate(&format!("wait_by('{call}', 0.05, time.CLOCK_REALTIME)")),
+                "waiting"
+            );
+            probe.assert_timed_out(call);
+        }
+        probe.ask(Request::RemoveSkew(0));
+    }
+}
+
+/// The kernel repeats the call after each change. On aarch64, its result has by then replaced its first argument, which for `nanosleep` is
+/// the timeout.
+#[test]
+fn a_wait_goes_on_with_its_arguments_after_each_change_of_the_clock() {
+    let probe = with_raw_calls(CLOCKS);
+    for call in [
+        "nanosleep",
+        "clock_nanosleep",
+        "ppoll",
+        "epoll_pwait",
+        "io_pgetevents",
+        "futex",
+        "futex_wait",
+        "futex_waitv",
+    ] {
+        // If the repeated call had the translated timeout, it would outlast the test.
+        probe.skew(0, 0.0001);
+        assert_eq!(probe.evaluate(&format!("wait_by('{call}', 10_000)")), "waiting");
+        for rate in [2.0, 1.0, 100_000.0] {
+            probe.await_sleep();
+            probe.skew(0, rate);
+        }
+        probe.assert_timed_out(call);
+        probe.ask(Request::RemoveSkew(0));
+    }
+}
+
+#[test]
+fn a_handler_ends_a_repeated_sleep_which_tells_the_time_left_on_the_clock_of_the_node() {
+    let probe = with_raw_calls(CLOCKS);
+    probe.skew(0, 0.5);
+    assert_eq!(probe.evaluate("left_after_signal(1_000_000)"), "waiting");
+    probe.await_sleep();
+    probe.skew(0, 0.1);
+    // Only a signal that arrives in the repeated call ends it.
+    let left = testkit::eventually("the end of the sleep", || {
+        signal(&probe.process, Signal::SIGUSR1);
+        probe.answers.try_recv()
+    });
+    assert!((900_000..1_000_000).contains(&left.parse().unwrap()), "{left}");
+}
+
+#[test]
+fn a_timer_that_is_made_to_fire_early_is_reported() {
+    let probe = with_raw_calls(CLOCKS);
+    let absolute = "set_timer(time.CLOCK_REALTIME, ABSOLUTE, time.time_ns() + 10_000 * SECOND)";
+    let relative = "set_timer(time.CLOCK_MONOTONIC, 0, 10_000 * SECOND)";
+    for (jump, rate, timer, is_early) in [
+        (-100, 1.0, absolute, true),
+        (100, 1.0, absolute, false),
+        (-100, 1.0, relative, false),
+        (0, 0.5, relative, true),
+        (0, 2.0, relative, false),
+    ] {
+        probe.skew(jump, rate);
+        probe.run(timer);
+        let programs = probe.ask(Request::RemoveSkew(0)).readings.early_timers;
+        assert_eq!(
+            programs.contains("python3"),
+            is_early,
+            "{jump} s, {rate}: {timer}"
+        );
+    }
+}
+
+#[test]
+fn the_leak_check_of_address_sanitizer_is_off_and_its_other_options_stay() {
+    let probe = Probe::start(CLOCKS);
+    for (given, expected) in [
+        (None, "detect_leaks=0\n"),
+        (
+            Some("verbosity=1:detect_leaks=1"),
+            "verbosity=1:detect_leaks=1:detect_leaks=0\n",
+        ),
+    ] {
+        let mut command = Command::new("printenv");
+        command.arg("ASAN_OPTIONS").env_remove("ASAN_OPTIONS");
+        command.envs(given.map(|options| ("ASAN_OPTIONS", options)));
+        let process = probe
+            .tracer
+            .enclose(&command)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        probe.ask(Request::Attach(process.id().cast_signed()));
+        let output = process.wait_with_output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    }
 }

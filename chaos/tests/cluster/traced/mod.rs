@@ -1,6 +1,6 @@
 //! The tracer: on single calls of `probe.py`, and in whole runs.
 
-#![cfg(target_arch = "x86_64")]
+#![cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 
 mod clocks;
 mod power;

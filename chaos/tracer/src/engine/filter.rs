@@ -1,23 +1,25 @@
 //! The seccomp filter, which decides in the kernel which system calls stop for the tracer.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::{Duration, Instant};
-use std::{fs, io};
+use std::{env, fs, io};
 
 use nix::libc;
 use rustix::process::{PTracer, Pid, set_ptracer};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
-    TargetArch,
 };
 
+use super::abi::ARCHITECTURE;
 use super::thread::field;
 use super::{ATTACH_INTERVAL, clock, disk};
 use crate::{TracedArgs, Watch};
 
 const TRACER_TIMEOUT: Duration = Duration::from_secs(60);
+const ASAN_OPTIONS: &str = "ASAN_OPTIONS";
 
 /// A condition for the argument with an index.
 #[derive(Clone, Copy)]
@@ -28,7 +30,7 @@ pub(super) enum Argument {
     Positive(u8),
 }
 
-/// The calls that stop. A call with rules stops if one of them holds.
+/// The calls that stop. A call with rules stops if one of them holds. Negative numbers are of calls that do not exist.
 #[derive(Default)]
 pub(super) struct Filter(BTreeMap<i64, Vec<Vec<Argument>>>);
 
@@ -43,15 +45,10 @@ impl Filter {
 
     fn apply(self) -> Result<(), seccompiler::Error> {
         let mut calls = BTreeMap::new();
-        for (call, rules) in self.0 {
+        for (call, rules) in self.0.into_iter().filter(|(call, _)| *call >= 0) {
             calls.insert(call, rules.into_iter().map(rule).collect::<Result<_, _>>()?);
         }
-        let filter = SeccompFilter::new(
-            calls,
-            SeccompAction::Allow,
-            SeccompAction::Trace(0),
-            TargetArch::x86_64,
-        )?;
+        let filter = SeccompFilter::new(calls, SeccompAction::Allow, SeccompAction::Trace(0), ARCHITECTURE)?;
         seccompiler::apply_filter(&BpfProgram::try_from(filter)?)
     }
 }
@@ -87,6 +84,16 @@ fn filter(watch: Watch) -> Filter {
     filter
 }
 
+/// The options of AddressSanitizer. Its leak check traces its own process, and fails the program if it cannot. The last setting counts.
+fn without_leak_check() -> OsString {
+    let mut options = env::var_os(ASAN_OPTIONS).unwrap_or_default();
+    if !options.is_empty() {
+        options.push(":");
+    }
+    options.push("detect_leaks=0");
+    options
+}
+
 /// Waits until the tracer has attached, and replaces this process with the program. Returns only on failure.
 pub fn exec_traced(args: &TracedArgs) -> io::Result<()> {
     // It fails without Yama, where it is not needed.
@@ -104,7 +111,10 @@ pub fn exec_traced(args: &TracedArgs) -> io::Result<()> {
         .apply()
         .map_err(|error| io::Error::other(format!("cannot install a seccomp filter: {error}")))?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
-    let error = Command::new(program).args(arguments).exec();
+    let error = Command::new(program)
+        .args(arguments)
+        .env(ASAN_OPTIONS, without_leak_check())
+        .exec();
     Err(io::Error::other(format!(
         "cannot run {}: {error}",
         program.display()

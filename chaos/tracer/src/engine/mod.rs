@@ -2,6 +2,7 @@
 
 #![allow(non_upper_case_globals, reason = "system calls have the names of libc")]
 
+mod abi;
 mod clock;
 mod disk;
 mod filter;

@@ -9,15 +9,17 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use nix::errno::Errno;
-use nix::libc::{self, user_regs_struct};
+use nix::libc;
 use nix::sys::ptrace::{self, AddressType, Options};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait};
 
+use super::abi::Registers;
+
 /// The signal of a stop at the exit of a system call.
 const EXIT_TRAP: i32 = libc::SIGTRAP | 0x80;
-/// A function may keep data in so many bytes below the stack pointer.
+/// A function may keep data in so many bytes below the stack pointer. On aarch64, Go keeps its frame pointer there.
 const RED_ZONE: u64 = 128;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -123,11 +125,12 @@ impl Thread {
         format!("/proc/{}/{name}", self.0).into()
     }
 
-    /// The system call at whose entry or exit the thread is stopped.
+    /// The system call at whose entry or exit the thread is stopped. At the exit, only its result is certain: on aarch64, that
+    /// has replaced the first argument. Keep the call of the entry for its arguments.
     pub(super) fn call(self) -> Option<Call> {
         Some(Call {
             thread: self,
-            registers: ptrace::getregs(self.0).ok()?,
+            registers: Registers::load(self.0).ok()?,
         })
     }
 
@@ -193,69 +196,55 @@ fn next_stop(options: WaitOptions) -> Option<(Thread, Stop)> {
 #[derive(Clone, Copy)]
 pub(super) struct Call {
     pub(super) thread: Thread,
-    registers: user_regs_struct,
+    registers: Registers,
 }
 
 impl Call {
     pub(super) fn number(&self) -> i64 {
-        self.registers.orig_rax.cast_signed()
+        self.registers.number()
     }
 
     pub(super) fn arguments(&self) -> [u64; 6] {
-        let user_regs_struct {
-            rdi,
-            rsi,
-            rdx,
-            r10,
-            r8,
-            r9,
-            ..
-        } = self.registers;
-        [rdi, rsi, rdx, r10, r8, r9]
+        self.registers.arguments()
     }
 
     /// At the exit: the result, or the negated error.
     pub(super) fn result(&self) -> i64 {
-        self.registers.rax.cast_signed()
+        self.registers.result()
     }
 
     /// The address of the code that makes the call.
     pub(super) fn caller(&self) -> u64 {
-        self.registers.rip
+        self.registers.program_counter()
     }
 
     /// The address of 32 bytes of the thread's stack that are unused until the call returns.
     pub(super) fn scratch(&self) -> u64 {
-        self.registers.rsp.wrapping_sub(RED_ZONE + 32) & !15
+        self.registers.stack_pointer().wrapping_sub(RED_ZONE + 32) & !15
     }
 
     pub(super) fn with_number(mut self, number: i64) -> Call {
-        self.registers.orig_rax = number.cast_unsigned();
+        self.registers.set_number(number);
         self
     }
 
-    /// Programs rely on their registers, so the original call has to be stored again at the exit.
+    /// Programs rely on their registers, so the original call has to be stored again at the exit. On aarch64, that does not restore
+    /// the first argument: some kernels repeat an interrupted call with the changed one.
     pub(super) fn with_argument(mut self, index: usize, value: u64) -> Call {
-        let user_regs_struct {
-            rdi,
-            rsi,
-            rdx,
-            r10,
-            r8,
-            r9,
-            ..
-        } = &mut self.registers;
-        *[rdi, rsi, rdx, r10, r8, r9][index] = value;
+        let mut arguments = self.arguments();
+        arguments[index] = value;
+        self.registers.set_arguments(arguments);
         self
     }
 
+    /// The [arguments](Call::arguments) stay as they are.
     pub(super) fn with_result(mut self, result: i64) -> Call {
-        self.registers.rax = result.cast_unsigned();
+        self.registers.set_result(result);
         self
     }
 
     pub(super) fn store(self) {
-        let _ = ptrace::setregs(self.thread.0, self.registers);
+        let _ = self.registers.store(self.thread.0);
     }
 
     /// Returns from the call with this result. At its entry, the kernel skips it.

@@ -9,14 +9,15 @@ mod timeouts;
 mod vdso;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem::offset_of;
 use std::{fs, io};
 
 use nix::errno::Errno;
-use nix::libc::{
-    ADJ_OFFSET_SS_READ, SYS_adjtimex, SYS_clock_adjtime, SYS_clock_gettime, SYS_clock_settime,
-    SYS_gettimeofday, SYS_settimeofday, SYS_time,
-};
 
+use super::abi::{
+    ADJ_OFFSET_SS_READ, CLOCK_REALTIME, STA_NANO, SYS_adjtimex, SYS_clock_adjtime, SYS_clock_gettime,
+    SYS_clock_settime, SYS_gettimeofday, SYS_settimeofday, SYS_time, timex,
+};
 use super::filter::{Argument, Filter};
 use super::thread::{Call, Thread, field};
 use crate::{ClockReadings, FastClock, Skew, Watch};
@@ -46,16 +47,17 @@ pub(super) fn handles(number: i64) -> bool {
     READERS.contains(&number) || SETTERS.contains(&number) || timeouts::has_timeout(number)
 }
 
-/// Whether one of the [`SETTERS`] only asks how well the clock is synchronised.
-fn only_asks(call: &Call) -> bool {
-    let request = match call.number() {
-        SYS_adjtimex => call.arguments()[0],
-        SYS_clock_adjtime => call.arguments()[1],
-        _ => return false,
+/// The clock and the address of the `timex`, if one of the [`SETTERS`] only asks for the time and how well it is synchronised.
+fn query(call: &Call) -> Option<(i32, u64)> {
+    let (clock, address) = match (call.number(), call.arguments()) {
+        (SYS_adjtimex, [address, ..]) => (CLOCK_REALTIME, address),
+        (SYS_clock_adjtime, [id, address, ..]) => (id as i32, address),
+        _ => return None,
     };
-    call.thread
-        .read(request)
-        .is_some_and(|[modes]| [0, ADJ_OFFSET_SS_READ].contains(&(modes as u32)))
+    let [modes] = call.thread.read(address)?;
+    [0, ADJ_OFFSET_SS_READ]
+        .contains(&(modes as u32))
+        .then_some((clock, address))
 }
 
 pub(super) struct Clocks {
@@ -72,6 +74,8 @@ pub(super) struct Clocks {
     waits: HashMap<Thread, Wait>,
     /// The waits that the kernel is about to repeat.
     interrupted: HashMap<Thread, Wait>,
+    /// The address of the `timex` that the kernel is filling in for a thread.
+    queries: HashMap<Thread, u64>,
     unskewed: BTreeSet<String>,
 }
 
@@ -86,6 +90,7 @@ impl Clocks {
             stubs: HashMap::new(),
             waits: HashMap::new(),
             interrupted: HashMap::new(),
+            queries: HashMap::new(),
             unskewed: BTreeSet::new(),
         }
     }
@@ -125,6 +130,7 @@ impl Clocks {
         self.processes.remove(&thread);
         self.stubs.remove(&thread);
         self.waits.remove(&thread);
+        self.queries.remove(&thread);
         self.interrupted.remove(&thread);
     }
 
@@ -190,16 +196,17 @@ impl Clocks {
     pub(super) fn enter(&mut self, call: Call) {
         let thread = call.thread;
         if SETTERS.contains(&call.number()) {
-            return if only_asks(&call) {
-                thread.resume()
-            } else {
-                call.fail(Errno::EPERM)
+            return match query(&call) {
+                Some((CLOCK_REALTIME, address)) => {
+                    self.queries.insert(thread, address);
+                    thread.resume_until_exit();
+                }
+                // The clock of a device.
+                Some(_) => thread.resume(),
+                None => call.fail(Errno::EPERM),
             };
         }
-        let stub = self
-            .processes
-            .get(&thread)
-            .and_then(|process| self.stubs.get(process));
+        let stub = self.stub(thread);
         // With some clock sources, the kernel's code makes a call to get the real time for the stub.
         let Some(stub) = stub.filter(|stub| !stub.is_kernel_code(call.caller())) else {
             return thread.resume();
@@ -211,24 +218,54 @@ impl Clocks {
                 Clock::WALL
             };
             stub.release(clock);
-            for (.., readings) in self.skews.values_mut() {
-                let readers = if clock.is_wall() {
-                    &mut readings.wall
-                } else {
-                    &mut readings.monotonic
-                };
-                readers.insert(thread.program());
+            let result = self.store_reading(call, stub, clock);
+            self.note_reading(thread, clock);
+            call.answer(result);
+        } else if let Some(wait) = Wait::begin(call, stub, &self.time, self.interrupted.get(&thread)) {
+            if wait.is_early {
+                for (.., readings) in self.skews.values_mut() {
+                    readings.early_timers.insert(thread.program());
+                }
             }
-            self.answer_reading(call, stub, clock);
-        } else if let Some(wait) = Wait::begin(call, stub, &self.time, self.interrupted.remove(&thread)) {
+            self.interrupted.remove(&thread);
             self.waits.insert(thread, wait);
             thread.resume_until_exit();
         } else {
+            self.interrupted.remove(&thread);
             thread.resume();
         }
     }
 
-    fn answer_reading(&self, call: Call, stub: &Stub, clock: Clock) {
+    fn stub(&self, thread: Thread) -> Option<&Stub> {
+        self.stubs.get(self.processes.get(&thread)?)
+    }
+
+    fn note_reading(&mut self, thread: Thread, clock: Clock) {
+        for (.., readings) in self.skews.values_mut() {
+            let readers = if clock.is_wall() {
+                &mut readings.wall
+            } else {
+                &mut readings.monotonic
+            };
+            readers.insert(thread.program());
+        }
+    }
+
+    /// Puts the node's time into the `timex` that the kernel has filled in. Its estimates of errors stay.
+    fn answer_query(&self, thread: Thread, address: u64) -> Option<()> {
+        let stub = self.stub(thread)?;
+        thread.call().filter(|call| call.result() >= 0)?;
+        let [status, _] = stub.load(address + offset_of!(timex, status) as u64)?;
+        let unit = if status as i32 & STA_NANO == 0 { 1000 } else { 1 };
+        let now = self.time.now(Clock::WALL);
+        stub.store(
+            address + offset_of!(timex, time) as u64,
+            &[now / SECOND, now % SECOND / unit],
+        )
+    }
+
+    /// Does what one of the [`READERS`] asks for, and returns its result.
+    fn store_reading(&self, call: Call, stub: &Stub, clock: Clock) -> i64 {
         let (now, [first, second, ..]) = (self.time.now(clock), call.arguments());
         let (seconds, nanoseconds) = (now / SECOND, now % SECOND);
         let optional = |address, words: &[i64]| {
@@ -245,19 +282,20 @@ impl Clocks {
                 .map(|()| 0),
             _ => stub.store(second, &[seconds, nanoseconds]).map(|()| 0),
         };
-        call.answer(result.unwrap_or(-(Errno::EFAULT as i64)));
+        result.unwrap_or(-(Errno::EFAULT as i64))
     }
 
     /// At the exit of any call. The thread stays stopped.
     pub(super) fn exit(&mut self, thread: Thread) {
-        let stub = self
-            .processes
-            .get(&thread)
-            .and_then(|process| self.stubs.get(process));
+        if let Some(address) = self.queries.remove(&thread)
+            && self.answer_query(thread, address).is_some()
+        {
+            self.note_reading(thread, Clock::WALL);
+        }
         let repeated = self
             .waits
             .remove(&thread)
-            .and_then(|wait| wait.end(stub?, &self.time));
+            .and_then(|wait| wait.end(self.stub(thread)?, &self.time));
         self.interrupted.extend(repeated.map(|wait| (thread, wait)));
     }
 }

@@ -1,8 +1,8 @@
 //! What the clocks of a node show. Each is a function of the machine's monotonic clock, in nanoseconds.
 
 use nix::libc::{
-    CLOCK_BOOTTIME, CLOCK_MONOTONIC, CLOCK_MONOTONIC_COARSE, CLOCK_MONOTONIC_RAW, CLOCK_REALTIME,
-    CLOCK_REALTIME_COARSE, CLOCK_TAI,
+    CLOCK_BOOTTIME, CLOCK_BOOTTIME_ALARM, CLOCK_MONOTONIC, CLOCK_MONOTONIC_COARSE, CLOCK_MONOTONIC_RAW,
+    CLOCK_REALTIME, CLOCK_REALTIME_ALARM, CLOCK_REALTIME_COARSE, CLOCK_TAI,
 };
 use nix::time::ClockId;
 
@@ -10,13 +10,15 @@ pub(super) const SECOND: i64 = 1_000_000_000;
 /// The IDs of clocks are below this.
 pub(super) const CLOCKS: usize = 12;
 /// A bit for each clock that jumps.
-pub(super) const WALL_CLOCKS: u32 = 1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE | 1 << CLOCK_TAI;
+pub(super) const WALL_CLOCKS: u32 =
+    1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE | 1 << CLOCK_REALTIME_ALARM | 1 << CLOCK_TAI;
 /// A bit for each clock that drifts. The others measure processor time.
 pub(super) const SKEWED_CLOCKS: u32 = WALL_CLOCKS
     | 1 << CLOCK_MONOTONIC
     | 1 << CLOCK_MONOTONIC_COARSE
     | 1 << CLOCK_MONOTONIC_RAW
-    | 1 << CLOCK_BOOTTIME;
+    | 1 << CLOCK_BOOTTIME
+    | 1 << CLOCK_BOOTTIME_ALARM;
 /// The rate of the machine's clocks, in the fixed-point format of [`NodeTime::drift`].
 const ONE: i128 = 1 << 32;
 /// Centuries, and far from an overflow.
@@ -42,10 +44,11 @@ impl Clock {
         WALL_CLOCKS >> self.0 & 1 == 1
     }
 
-    /// The machine's time. A coarse clock is read as its precise one.
+    /// The machine's time. A coarse clock is read as its precise one, and that of an alarm as the one that it shows.
     pub(super) fn real(self) -> i64 {
         let id = match self.0 {
-            CLOCK_REALTIME_COARSE => CLOCK_REALTIME,
+            CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM => CLOCK_REALTIME,
+            CLOCK_BOOTTIME_ALARM => CLOCK_BOOTTIME,
             CLOCK_MONOTONIC_COARSE => CLOCK_MONOTONIC,
             id => id,
         };

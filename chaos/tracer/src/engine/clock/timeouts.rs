@@ -4,10 +4,9 @@
 
 use std::fs;
 
-use nix::libc::*;
-
 use super::time::{Clock, NodeTime, SECOND};
 use super::vdso::Stub;
+use crate::engine::abi::*;
 use crate::engine::filter::{Argument, Filter};
 use crate::engine::thread::{Call, field};
 
@@ -31,9 +30,11 @@ enum Form {
     Timer,
 }
 
-/// Each call with a timeout, the index of that argument, and its form.
-const CALLS: [(i64, u8, Form); 18] = [
+/// Each call with a timeout, the index of that argument, and its form. `recvmmsg` is left out: it never waits for its timeout,
+/// and only looks at it after each message.
+const CALLS: [(i64, u8, Form); 20] = [
     (SYS_futex, 3, Form::Timespec),
+    (SYS_futex_wait, 4, Form::Timespec),
     (SYS_futex_waitv, 3, Form::Timespec),
     (SYS_clock_nanosleep, 2, Form::Timespec),
     (SYS_mq_timedsend, 4, Form::Timespec),
@@ -51,6 +52,7 @@ const CALLS: [(i64, u8, Form); 18] = [
     (SYS_semtimedop, 3, Form::Timespec),
     (SYS_rt_sigtimedwait, 2, Form::Timespec),
     (SYS_io_getevents, 4, Form::Timespec),
+    (SYS_io_pgetevents, 4, Form::Timespec),
 ];
 
 pub(super) fn has_timeout(number: i64) -> bool {
@@ -78,7 +80,9 @@ pub(super) fn add_calls(filter: &mut Filter, with_relative: bool) {
                 }
             }
             _ if with_relative => filter.stop_if(call, &[is_given]),
-            SYS_futex_waitv | SYS_mq_timedsend | SYS_mq_timedreceive => filter.stop_if(call, &[is_given]),
+            SYS_futex_wait | SYS_futex_waitv | SYS_mq_timedsend | SYS_mq_timedreceive => {
+                filter.stop_if(call, &[is_given])
+            }
             SYS_clock_nanosleep | SYS_timerfd_settime | SYS_timer_settime => {
                 filter.stop_if(call, &[Argument::Bits(1, TIMER_ABSTIME, TIMER_ABSTIME)]);
             }
@@ -96,7 +100,7 @@ enum Origin {
 
 /// `None` for a clock that is not skewed.
 fn origin(call: &Call) -> Option<Origin> {
-    let [first, flags, _, _, fifth, _] = call.arguments().map(|argument| argument as i32);
+    let [first, flags, _, _, fifth, sixth] = call.arguments().map(|argument| argument as i32);
     let by_flag = |id| {
         Clock::of(id).map(|clock| {
             if flags & TIMER_ABSTIME == 0 {
@@ -115,6 +119,7 @@ fn origin(call: &Call) -> Option<Origin> {
             }
             _ => Origin::Epoch(Clock::MONOTONIC),
         }),
+        SYS_futex_wait => Clock::of(sixth).map(Origin::Epoch),
         SYS_futex_waitv => Clock::of(fifth).map(Origin::Epoch),
         SYS_mq_timedsend | SYS_mq_timedreceive => Some(Origin::Epoch(Clock::WALL)),
         SYS_clock_nanosleep => by_flag(first),
@@ -173,6 +178,16 @@ impl Form {
     }
 }
 
+/// The call with another timeout, in its argument with this index.
+fn with_timeout(call: Call, index: u8, timeout: u64) -> Call {
+    if cfg!(target_arch = "aarch64") && call.number() == SYS_nanosleep {
+        // The first argument has to stay. `ppoll` without descriptors ignores it, and sleeps as well.
+        let poll = call.with_number(SYS_ppoll).with_argument(1, 0);
+        return poll.with_argument(2, timeout).with_argument(3, 0);
+    }
+    call.with_argument(index.into(), timeout)
+}
+
 /// A call whose timeout was translated.
 pub(super) struct Wait {
     /// As the program has made it.
@@ -181,13 +196,15 @@ pub(super) struct Wait {
     /// For a relative timeout: its end on the node's monotonic clock.
     deadline: Option<i64>,
     is_interrupted: bool,
+    /// Whether it sets a timer that is due before the node's clock shows its time, as long as that clock stays as it is.
+    pub(super) is_early: bool,
 }
 
 impl Wait {
     /// Translates the timeout of a call at its entry, if it needs that. `earlier` is the interrupted wait that the call may repeat.
-    pub(super) fn begin(call: Call, stub: &Stub, time: &NodeTime, earlier: Option<Wait>) -> Option<Wait> {
+    pub(super) fn begin(call: Call, stub: &Stub, time: &NodeTime, earlier: Option<&Wait>) -> Option<Wait> {
         let (_, index, form) = CALLS.into_iter().find(|(number, ..)| *number == call.number())?;
-        let is_repeated = |earlier: &Wait| {
+        let is_repeated = |earlier: &&Wait| {
             (earlier.call.number(), earlier.call.arguments()) == (call.number(), call.arguments())
         };
         let earlier = earlier.filter(is_repeated).and_then(|earlier| earlier.deadline);
@@ -199,31 +216,31 @@ impl Wait {
         if origin == Origin::Now && given <= MILLISECOND && time.real_span(given) < given {
             return None;
         }
-        let real_span = |span: i64| match form {
-            // A timer cannot be set again when a slow clock is healed, so it must not be prolonged.
-            Form::Timer => time.real_span(span).min(span).max(1),
-            _ => time.real_span(span),
-        };
-        let (real, deadline) = match origin {
-            Origin::Epoch(clock) => {
-                let real = real_span(given - time.now(clock)) + clock.real();
-                // Nor must it be later than it would be once the wall clock is right again.
-                let is_capped = form == Form::Timer && clock.is_wall() && given > clock.real();
-                (if is_capped { real.min(given) } else { real }, None)
-            }
+        let (span, start, deadline) = match origin {
+            Origin::Epoch(clock) => (given - time.now(clock), clock.real(), None),
             Origin::Now => {
                 let now = time.now(Clock::MONOTONIC);
                 let deadline = earlier.unwrap_or(now + given);
-                (real_span(deadline - now), Some(deadline))
+                (deadline - now, 0, Some(deadline))
             }
         };
-        call.with_argument(index.into(), form.replace(stub, &call, argument, real)?)
-            .store();
+        let exact = start + time.real_span(span);
+        let mut real = exact;
+        if form == Form::Timer {
+            // A timer cannot be set again when a slow clock is healed, so it must not be prolonged.
+            real = real.min(start + span).max(start + 1);
+            // Nor must it be later than it would be once the wall clock is right again.
+            if matches!(origin, Origin::Epoch(clock) if clock.is_wall()) && given > start {
+                real = real.min(given);
+            }
+        }
+        with_timeout(call, index, form.replace(stub, &call, argument, real)?).store();
         Some(Wait {
             call,
             form,
             deadline,
             is_interrupted: false,
+            is_early: exact - real > MILLISECOND,
         })
     }
 

@@ -1,13 +1,14 @@
 //! Gives a process skewed clocks, whatever its language, and without a stop for each reading.
 //!
-//! Programs read clocks through the vDSO, a library that the kernel maps into each process. Before a new program runs, `stub.s` is copied
-//! into the unused end of its vDSO, and the symbol table is pointed at it. That makes the pages private to the process, like a breakpoint
-//! of a debugger. The kernel's code stays as it is.
+//! Programs read clocks through the vDSO, a library that the kernel maps into each process. Before a new program runs, a stub (`x86_64.s`
+//! or `aarch64.s`) is copied into the unused end of its vDSO, and the symbol table is pointed at it. That makes the pages private to the
+//! process, like a breakpoint of a debugger. The kernel's code stays as it is.
 
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::{Ordering, fence};
 
 use super::time::{Clock, NodeTime};
 use crate::engine::disk::mapped_range;
@@ -18,7 +19,11 @@ const ORIGINAL: usize = 8;
 const TIME: usize = 16;
 const GETTIMEOFDAY: usize = 144;
 const SECONDS: usize = 208;
-const CLOCK_GETTIME: usize = 240;
+const CLOCK_GETTIME: usize = if cfg!(target_arch = "x86_64") {
+    240
+} else {
+    SECONDS
+};
 const STUB_BYTES: usize = 464;
 
 // SAFETY: the assembly only defines constant bytes, which this process never executes. Its last `.org` makes them as long as the array.
@@ -31,8 +36,21 @@ mod assembled {
 
     use crate::engine::clock::time;
 
+    #[cfg(target_arch = "aarch64")]
+    macro_rules! source {
+        () => {
+            include_str!("aarch64.s")
+        };
+    }
+    #[cfg(target_arch = "x86_64")]
+    macro_rules! source {
+        () => {
+            include_str!("x86_64.s")
+        };
+    }
+
     std::arch::global_asm!(
-        include_str!("stub.s"),
+        source!(),
         ORIGINAL = const super::ORIGINAL,
         TIME = const super::TIME,
         GETTIMEOFDAY = const super::GETTIMEOFDAY,
@@ -127,6 +145,8 @@ impl Stub {
         let _ = self
             .memory
             .write_all_at(bytes, self.kernel_code.end + offset as u64);
+        // The process has to see the writes in their order, which aarch64 does not keep by itself.
+        fence(Ordering::SeqCst);
     }
 
     /// From now on, the process asks the tracer for the time. A reading in progress is repeated, because `change` is new.
@@ -198,13 +218,14 @@ impl Image {
                 .split(|byte| *byte == 0)
                 .next()?;
             let value = self.get(symbol + ST_VALUE, 8)?;
-            let entry = match name.strip_prefix(b"__vdso_").unwrap_or(name) {
+            let function = name.strip_prefix(b"__vdso_").or(name.strip_prefix(b"__kernel_"));
+            let entry = match function.unwrap_or(name) {
                 b"clock_gettime" => {
                     original = Some(value);
                     CLOCK_GETTIME
                 }
                 b"gettimeofday" => GETTIMEOFDAY,
-                b"time" => SECONDS,
+                b"time" if cfg!(target_arch = "x86_64") => SECONDS,
                 _ => continue,
             };
             self.set(symbol + ST_VALUE, place + entry);

@@ -4,9 +4,10 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use nix::libc::{self, *};
+use nix::libc;
 
 use super::paths::{DataDirectory, Target};
+use crate::engine::abi::*;
 use crate::engine::filter::{Argument, Filter};
 use crate::engine::journal::PAGE_BYTES;
 use crate::engine::thread::{Call, Thread, field};

@@ -57,6 +57,13 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             // A correct store may well work by the monotonic clock alone.
             let is_ignored = skew.rate == 1.0 && self.cluster.nodes()[node].pid().is_some();
             injection.add_evidence(!readers.is_empty() || is_ignored, format!("{who} read {what}"));
+            if !readings.early_timers.is_empty() {
+                injection.notes(format!(
+                    "on {name}, timers of {} were set to fire early by its clock, which no kernel does: the tracer cannot move a \
+                     timer when the clock is healed",
+                    listed(&readings.early_timers)
+                ));
+            }
             if !report.unskewed.is_empty() {
                 injection.add_evidence(
                     false,
