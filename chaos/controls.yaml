@@ -78,8 +78,8 @@ stores:
   - target: examples/stores/dqlite/dqlite.yaml
     refuse:
       - *forgets
-      - scenarios: [disk-errors, disk-full, power-loss-all, power-loss-torn]
-        reason: It writes its log with Linux AIO, which the tracer can neither undo nor fail as a disk would.
+      - scenarios: [disk-errors, disk-full]
+        reason: It writes its log with Linux AIO, which the tracer cannot fail as a disk would.
       - scenarios: [bit-flip, misdirected-write]
         reason: &fails-later It makes no promise about damaged files. A node may start on them and fail later, when they cannot be restored.
     known_bugs:

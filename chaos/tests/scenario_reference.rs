@@ -12,7 +12,7 @@ Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets 
 ";
 
 /// The definitions that are parts of a scenario, in the order of the page.
-const PARTS: [&str; 11] = [
+const PARTS: [&str; 12] = [
     "Cluster",
     "Workload",
     "Group",
@@ -24,6 +24,7 @@ const PARTS: [&str; 11] = [
     "Episode",
     "Load",
     "FileEvent",
+    "CrashStates",
 ];
 
 /// The fields that faults share. They are described once.

@@ -7,7 +7,7 @@ use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome
 use reports::internal::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
-use crate::scenario::{Included, OF_WORKLOADS, Scenario, ScenarioError, UPGRADE};
+use crate::scenario::{Included, OF_WORKLOADS, ON_REQUEST, Scenario, ScenarioError};
 
 /// A problem that has not shown in so many runs is not as expected.
 const TRIES_MAX: u64 = 3;
@@ -204,7 +204,7 @@ pub(crate) fn scenarios() -> impl Iterator<Item = &'static Included> {
         .map(|entry| &entry.included)
         .chain(RARE)
         .chain(OF_WORKLOADS)
-        .chain([&UPGRADE])
+        .chain(ON_REQUEST)
 }
 
 /// A run of an entry.

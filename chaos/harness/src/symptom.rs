@@ -20,6 +20,13 @@ pub struct Symptom {
 }
 
 impl Symptom {
+    /// Whether a crash state has failed, which is no matter of an episode.
+    pub(crate) fn is_of_crash_state(&self) -> bool {
+        self.checks
+            .first()
+            .is_some_and(|check| *check == record::CheckName::CrashStates)
+    }
+
     /// The signature of a verdict.
     pub fn of(verdict: &Verdict) -> Symptom {
         let mut checks: Vec<String> = match status(verdict.outcome) {

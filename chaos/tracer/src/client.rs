@@ -14,7 +14,7 @@ use clap::Args;
 
 use crate::{Report, Request, Watch};
 
-/// A power cut may have to copy removed files back.
+/// A request may have to copy the data directory.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Trace the processes of one node, as the requests on standard input say.
@@ -25,6 +25,14 @@ pub struct TracerArgs {
     /// The data directory of the node.
     #[arg(long, value_name = "DIR")]
     pub(crate) data: PathBuf,
+}
+
+/// Where a tracer keeps removed files and crash states: beside the data directory, and so on its file system.
+pub(crate) fn own_directory(data: &Path) -> PathBuf {
+    data.with_file_name(format!(
+        ".{}.tracer",
+        data.file_name().unwrap_or_default().display()
+    ))
 }
 
 /// Wait for a tracer, and replace this process with a program below a seccomp filter.
@@ -88,6 +96,7 @@ pub struct Tracer {
     executable: PathBuf,
     watch: Watch,
     process: Child,
+    directory: PathBuf,
     /// Gone after an error, so that a late response is not taken for that of the next request.
     channel: Mutex<Option<BufReader<UnixStream>>>,
 }
@@ -120,10 +129,14 @@ impl Tracer {
             executable,
             watch,
             process,
+            directory: own_directory(&std::path::absolute(data)?),
             channel: Mutex::new(Some(BufReader::new(channel))),
         };
         if let Some(clock) = watch.fast_clock {
             tracer.ask(&Request::SpeedUp(clock))?;
+        }
+        if let Some(model) = watch.crash_states {
+            tracer.ask(&Request::KeepStates(model))?;
         }
         Ok(tracer)
     }
@@ -165,8 +178,9 @@ impl Tracer {
 
 impl Drop for Tracer {
     fn drop(&mut self) {
-        // It keeps nothing on disk. An error means that it has ended.
+        // An error means that it has ended, or has made no directory.
         let _ = self.process.kill().and_then(|()| self.process.wait());
+        let _ = std::fs::remove_dir_all(&self.directory);
     }
 }
 

@@ -14,7 +14,8 @@
 //! | `engine` | follows the threads of the node |
 //! | `engine::abi` | has the registers and the numbers of calls of each architecture |
 //! | `engine::disk` | decodes calls on files, and applies the rules to them |
-//! | `engine::journal` | remembers what is not durable, and undoes it |
+//! | `engine::journal` | remembers what is not durable |
+//! | `engine::crash` | decides what a power cut leaves of that, and makes it so: in place, or in copies |
 //! | `engine::clock` | skews the readings of clocks, and translates timeouts |
 //!
 //! Guarantees:
@@ -31,8 +32,8 @@ mod protocol;
 pub use client::{TracedArgs, Tracer, TracerArgs, TracerError, check, check_user};
 pub use engine::{exec_traced, serve};
 pub use protocol::{
-    Action, ClockReadings, FastClock, Hits, Model, Moment, Operation, Report, Request, Rule, RuleId,
-    SeenOperation, Skew, Watch,
+    Action, ClockReadings, CrashPoint, CrashState, CrashStates, FastClock, FirstSight, Hits, Loss, Model,
+    Moment, Operation, Report, Request, Rule, RuleId, SeenOperation, Skew, Watch,
 };
 
 /// Registers, the numbers of calls and the code for the vDSO are those of x86-64 and aarch64.

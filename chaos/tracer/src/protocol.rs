@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use server::faults::Loss;
 
 /// The system calls that are stopped. Each stop costs time, and the filter of a running node cannot be changed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args, Serialize, Deserialize)]
@@ -28,6 +28,10 @@ pub struct Watch {
     #[arg(skip)]
     #[serde(default)]
     pub fast_clock: Option<FastClock>,
+    /// Keeps the crash states of this model at each new crash point. It needs `disks`.
+    #[arg(skip)]
+    #[serde(default)]
+    pub crash_states: Option<Model>,
 }
 
 /// Clocks that run faster than those of the machine. All nodes with the same one agree on the time, whenever they start.
@@ -54,6 +58,7 @@ impl Watch {
             clocks: self.clocks || other.clocks,
             drift: self.drift || other.drift,
             fast_clock: self.fast_clock.or(other.fast_clock),
+            crash_states: self.crash_states.or(other.crash_states),
         }
     }
 
@@ -70,7 +75,7 @@ impl Watch {
 }
 
 /// An operation on a file or directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "FileOperation")]
 pub enum Operation {
@@ -100,7 +105,7 @@ impl fmt::Display for Operation {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Model {
-    /// Like ext4 with its defaults: any sync makes all names durable, appended data survives as a prefix, and pages are written whole.
+    /// Like ext4 with its defaults: changes of names and lengths reach the disk in their order, appended data survives as a prefix, and pages are written whole.
     #[default]
     Ext4,
     /// Little more than POSIX promises: only the sync of a directory makes its names durable, and any unsynced sector may be missing.
@@ -151,6 +156,28 @@ pub struct Rule {
     pub count: Option<u64>,
     /// What happens to them.
     pub action: Action,
+    /// Makes a breakpoint wait for a new crash point, on either side of an operation.
+    pub first_sight: Option<FirstSight>,
+}
+
+/// A side of an operation on a kind of file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct CrashPoint {
+    /// The operation.
+    pub operation: Operation,
+    /// A pattern for the path of the file, with `*` in the place of numbers and random words.
+    pub files: String,
+    /// The side.
+    pub moment: Moment,
+}
+
+/// Which crash points are new to a breakpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FirstSight {
+    /// Those that are not.
+    pub known: BTreeSet<CrashPoint>,
+    /// After this time, any point will do.
+    pub patience: Duration,
 }
 
 impl Rule {
@@ -162,6 +189,7 @@ impl Rule {
             skip: 0,
             count: None,
             action,
+            first_sight: None,
         }
     }
 }
@@ -209,6 +237,8 @@ pub struct Skew {
 pub enum Request {
     /// Traces the process with this PID, which a command of [`Tracer::enclose`](crate::Tracer::enclose) has started.
     Attach(i32),
+    /// Takes patterns for the paths of files that hold no data, so that no write to them is unseen.
+    Ignore(Vec<String>),
     /// Changes nothing.
     Status,
     /// Adds a rule.
@@ -236,6 +266,14 @@ pub enum Request {
     },
     /// Reports the operations since the last such request.
     TakeOperations,
+    /// From now on, holds the node at each new crash point, to keep the crash states of this model.
+    KeepStates(Model),
+    /// Kills what is left of the node, keeps no further crash states, and reports them. The seed decides the torn ones.
+    ListStates(u64),
+    /// Kills what is left of the node, and builds the crash state with this index: in the place of its data, or at a new path.
+    BuildState(usize, Option<PathBuf>),
+    /// Kills what is left of the node, and replaces its data with a copy of what is at this path.
+    ReplaceData(PathBuf),
 }
 
 /// The response to a request. What does not concern the request has its default.
@@ -255,12 +293,71 @@ pub struct Report {
     pub bytes_inherited: u64,
     /// Whether the node has ever written or synced a file in its data directory.
     pub has_written: bool,
-    /// The writes that the tracer could not see, each with the reason.
+    /// Whether a descriptor has yet to get the error of a failed sync, or has got it since the last request.
+    pub owes_errors: bool,
+    /// The programs that have asked for `io_uring`, and got `ENOSYS`.
+    pub refused_io_uring: BTreeSet<String>,
+    /// The changes that may not be durable, and that a power cut cannot undo, each with the reason.
     pub unseen: BTreeSet<String>,
     /// The programs whose clocks could not be changed, each with the reason.
     pub unskewed: BTreeSet<String>,
     /// The operations that the node has made.
     pub operations: Vec<SeenOperation>,
+    /// The crash states that were kept.
+    pub crash_states: CrashStates,
+}
+
+/// What a power cut has lost of all that was unsynced.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    /// The bytes of writes that were undone.
+    pub bytes: u64,
+    /// The bytes of writes that have survived.
+    pub bytes_survived: u64,
+    /// The changes of names that were undone.
+    pub names: u64,
+    /// The calls of `truncate` and `fallocate` that were undone.
+    pub resizes: u64,
+    /// The changes of names and lengths that have survived.
+    pub changes_survived: u64,
+    /// The newest changes that were undone, each with the sync that it lacked.
+    pub undone: Vec<String>,
+}
+
+/// The crash states of a node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrashStates {
+    /// In the order in which to try them. The first is the data at the end, without any loss. The second is from before the first operation.
+    pub states: Vec<CrashState>,
+    /// How long ago each period began and ended in which the node was held.
+    pub holds: Vec<(Duration, Duration)>,
+    /// The number of new crash points for which there was no space.
+    pub left_out: u64,
+    /// See [`Report::unseen`]: all that was so at any crash point.
+    pub unseen: BTreeSet<String>,
+    /// What the node has changed outside of its data directory, and no state has.
+    pub outside: BTreeSet<String>,
+}
+
+/// What a power cut could have left of the data of a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrashState {
+    /// The same for all states of one moment.
+    pub image: usize,
+    /// That moment, as in ``before `sync` of wal/1.log``.
+    pub point: String,
+    /// The kind of the file of that operation: see [`CrashPoint::files`].
+    pub files: String,
+    /// The same for states that were made in the same way at the same point, on any node.
+    pub class: String,
+    /// How long ago the node went on from there. Until then, it has made no further call on a file.
+    pub age: Duration,
+    /// Whether that was before the first [`Request::SyncAll`].
+    pub is_first_start: bool,
+    /// `posix` only if none of the states of `ext4` is the same.
+    pub model: Model,
+    /// See [`Loss::undone`].
+    pub undone: Vec<String>,
 }
 
 /// What a rule has done.
@@ -270,6 +367,8 @@ pub struct Hits {
     pub calls: u64,
     /// The first of them, with its file.
     pub first: Option<(Operation, String)>,
+    /// For a breakpoint at first sight: its point, and how many operations that match it have passed before.
+    pub point: Option<(CrashPoint, u64)>,
     /// For how long they were held in total.
     pub held: Duration,
     /// The bytes of failed syncs that count as clean.
@@ -294,8 +393,6 @@ pub struct ClockReadings {
 pub struct SeenOperation {
     /// The operation.
     pub operation: Operation,
-    /// The path of the file, with `*` in the place of numbers.
+    /// See [`CrashPoint::files`].
     pub files: String,
-    /// Whether it was made only in the first seconds after a restart.
-    pub is_of_restart: bool,
 }

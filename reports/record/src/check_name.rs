@@ -98,6 +98,8 @@ check_names! {
     Online = "online",
     /// No node exits by itself.
     NoCrashes = "no_crashes",
+    /// A node starts on whatever a power cut could leave of its disk, and a single one has every acknowledged write.
+    CrashStates = "crash_states",
     /// A node that reads corrupted data reports it.
     DamageNoticed = "damage_noticed",
     /// Writes are acknowledged in time while enough nodes are connected.

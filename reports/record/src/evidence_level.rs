@@ -48,7 +48,7 @@ impl EvidenceLevel {
             C::MutualExclusion | C::FencingTokens | C::Isolation | C::LostAppends => Self::History,
             // At the level `all`, these checks use indexes too.
             C::Watches | C::Scans | C::ExactlyOnce | C::OperatorAnswers => Self::History,
-            C::LockExpiry => Self::Service,
+            C::LockExpiry | C::CrashStates => Self::Service,
             // These checks find no violation, but tell whether a run counts.
             C::History | C::Complete | C::Adapter | C::FaultsEffective | C::Traffic => Self::History,
             C::NoCrashes | C::RecoversWithin | C::ServesAgain => Self::Service,

@@ -86,6 +86,9 @@ fn property_of(check: &Check) -> Option<&'static str> {
         CheckName::Isolation => {
             "Transactions that run at the same time see and change the data only in ways that a model of isolation allows."
         }
+        CheckName::CrashStates => {
+            "A node starts on whatever a power cut could leave of its disk. The only node of a cluster then has every write that it had acknowledged."
+        }
         CheckName::LostAppends => {
             "A committed transaction is never lost: in the end, every element that it appended is in its list."
         }

@@ -249,19 +249,19 @@ fn crash_points(hunt: &Hunt) -> Markup {
     let columns = [
         Text("operation"),
         Text("files"),
-        Number("tries"),
         Number("cuts before"),
         Number("cuts after"),
     ];
     html! {
         section #crash-points {
             h2 { "Crash points" }
-            p { "The operations that the store has made on its files. A try waits for one, and cuts the power of its node if it comes." }
+            p { "The operations that the store has made on its files. The power is cut at each that is new, as far as the time allows." }
+            @if hunt.counts.crash_states > 0 { p { "Nodes were also started on " (format::plural(hunt.counts.crash_states, "crash state")) ": what a power cut could have left of a disk." } }
             (chart::table("data", &columns, &html! {
                 @for one in &hunt.counts.crash_points {
                     tr {
                         td { (one.operation) } td.text { code { (one.files) } }
-                        @for count in [one.tries, one.before, one.after] { td.number { (format::grouped(count)) } }
+                        @for count in [one.before, one.after] { td.number { (format::grouped(count)) } }
                     }
                 }
             }))

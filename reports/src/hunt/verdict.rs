@@ -40,8 +40,10 @@ fn statements(hunt: &Hunt) -> Vec<Statement> {
     statements.extend(match hunt.end {
         // Only a hunt that had its time is expected to have covered everything.
         HuntEnd::Time if has_violation => None,
-        HuntEnd::Time if hunt.is_merged() => missed_situations(hunt),
-        HuntEnd::Time => lack_of_verdicts(hunt).or_else(|| missed_situations(hunt)),
+        HuntEnd::Time if hunt.is_merged() => missed_situations(hunt).or_else(|| missed_crash_points(hunt)),
+        HuntEnd::Time => lack_of_verdicts(hunt)
+            .or_else(|| missed_situations(hunt))
+            .or_else(|| missed_crash_points(hunt)),
         _ if hunt.is_merged() => None,
         HuntEnd::Interrupted => Some((
             Outcome::Interrupted,
@@ -103,6 +105,22 @@ fn violations(hunt: &Hunt) -> Vec<Statement> {
         (worst.standing(), format!("{clock}{}", worst.reason)),
         (worst.standing(), format!("{finds}: {failed} of {runs} failed")),
     ]
+}
+
+fn missed_crash_points(hunt: &Hunt) -> Option<Statement> {
+    let points = &hunt.counts.crash_points;
+    let has_missed = !points.is_empty()
+        && hunt.counts.crash_states == 0
+        && points.iter().all(|point| point.before == 0 && point.after == 0);
+    has_missed.then(|| {
+        (
+            Outcome::Inconclusive,
+            format!(
+                "the power was cut at none of {}; hunt for longer",
+                count(points.len(), "crash point")
+            ),
+        )
+    })
 }
 
 fn undecided(hunt: &Hunt) -> u64 {

@@ -131,6 +131,7 @@ pub(crate) fn of_run(run: &HuntRun) -> Headline {
 /// `linearizable, in the episode frozen`.
 pub(crate) fn title(find: &Find) -> String {
     match &find.pattern {
+        Some(files) if find.check == record::CheckName::CrashStates => format!("{}, at {files}", find.check),
         Some(pattern) => format!("{}, in the episode {pattern}", find.check),
         None => find.check.clone(),
     }
@@ -169,6 +170,9 @@ pub(crate) fn clock(find: &Find) -> Option<String> {
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
     let result = match &find.reproduction {
         _ if find.outcome == Outcome::Pass => return None,
+        Reproduction::NotTried { .. } if find.check == record::CheckName::CrashStates => {
+            "it needs no shrinking: `chaos replay` takes the state that the run has kept in its directory `crash-states`".to_owned()
+        }
         Reproduction::NotTried { why } => format!(
             "not shrunk: {}; `chaos shrink` takes the directory of its run",
             why_not_shrunk(*why)?
@@ -202,7 +206,7 @@ pub(crate) fn reproduction(find: &Find) -> Option<String> {
 
 fn why_not_shrunk(why: NotShrunk) -> Option<&'static str> {
     Some(match why {
-        NotShrunk::Allowed => return None,
+        NotShrunk::Allowed | NotShrunk::CrashState => return None,
         NotShrunk::Unrecorded => "the record does not say why",
         NotShrunk::Pending => "the hunt is still at it, or was killed",
         NotShrunk::TurnedOff => "shrinking is turned off (give it time with `--shrink-for`)",

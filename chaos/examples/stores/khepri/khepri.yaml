@@ -9,6 +9,8 @@ settings: { reads: low_latency, cookie: '' }
 allowed: { reads: [low_latency, consistency, barrier] }
 lists: { peers: { of: others, each: "'{id}@{host}'" } }
 node:
+  # Each start compiles a module.
+  no_data: ['*/once.bea*']
   # After repeated errors, the supervisor of Ra gives up, and this script runs on without it.
   on_disk_error: needs-restart
   files:

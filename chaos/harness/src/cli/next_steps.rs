@@ -68,8 +68,19 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
         ),
         (nodes, place),
     ];
-    let lines = lines.map(|(what, how)| format!("  {what}\n    {how}\n"));
-    let deadlines = (finished.verdict().outcome == Outcome::Liveness)
+    // A crash state has its own command, and needs no other run.
+    let skipped = if crate::symptom::Symptom::of(finished.verdict()).is_of_crash_state() {
+        lines.len() - 1
+    } else {
+        0
+    };
+    let lines = Vec::from_iter(
+        lines
+            .iter()
+            .skip(skipped)
+            .map(|(what, how)| format!("  {what}\n    {how}\n")),
+    );
+    let deadlines = (finished.verdict().outcome == Outcome::Liveness && skipped == 0)
         .then_some("  if the store is only slow, find the deadline to raise:\n    chaos/docs/deadlines.md\n");
     format!("next steps\n{}{}", lines.concat(), deadlines.unwrap_or_default())
 }

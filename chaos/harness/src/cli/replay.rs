@@ -15,11 +15,12 @@ use super::session::{self, PlannedRuns};
 use super::store_args::SecretArgs;
 use super::trust::TrustArgs;
 use super::{print_stdout, usage_error};
+use crate::runner::outcome_of_kept_state;
 use crate::symptom::{Rate, Symptom};
 
 #[derive(Debug, Args)]
 pub(super) struct ReplayArgs {
-    /// Directory of the run, its name in target/runs, or `latest`.
+    /// Directory of the run, its name in target/runs, or `latest`; or the directory of a crash state that a run has kept.
     run: PathBuf,
 
     /// Repeat the run N times and report how often it fails in the same way. The seed stays the same, but the timing
@@ -58,8 +59,19 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
         return usage_error(error);
     }
     let secrets = arguments.secrets.secrets();
-    let recorded =
-        secrets.and_then(|secrets| RecordedRun::read(&arguments.run, arguments.on.as_deref(), secrets));
+    let state = outcome_of_kept_state(&arguments.run);
+    let run = state.map_or_else(
+        || arguments.run.clone(),
+        |_| arguments.run.join("../..").canonicalize().unwrap_or_default(),
+    );
+    let mut recorded = secrets.and_then(|secrets| RecordedRun::read(&run, arguments.on.as_deref(), secrets));
+    if let (Some(outcome), Ok(recorded)) = (state, &mut recorded) {
+        recorded.scenario.scenario.try_only(arguments.run.clone());
+        recorded.symptom = Some(Symptom {
+            outcome,
+            checks: vec![record::CheckName::CrashStates.to_string()],
+        });
+    }
     let recorded = recorded.map(|recorded| recorded.judged_by(arguments.evidence));
     match recorded.and_then(|recorded| arguments.trust.confirm(recorded)) {
         Ok(recorded) => replay(arguments, recorded),

@@ -123,6 +123,12 @@ impl Fault {
         capabilities.contains(&Capability::SlowSyncs) || capabilities.contains(&Capability::Disks)
     }
 
+    /// Whether a node may lack data afterwards that it has synced, or has other data than its own.
+    pub(crate) fn harms_data(&self) -> bool {
+        let effects = self.node_effects();
+        effects.data != Data::Kept || effects.fails_calls || effects.removes_member
+    }
+
     /// What this fault did to the targets of `window`, under a load of so many bytes a second.
     pub(crate) fn effect(&self, window: &FaultWindow, deviations: &[Deviation], load: u64) -> FaultEffect {
         let effects = self.node_effects();

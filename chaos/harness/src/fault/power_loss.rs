@@ -36,6 +36,13 @@ fields! {
     }
 }
 
+impl PowerLoss {
+    /// Gives the cut this model, unless it has one.
+    pub(crate) fn default_to(&mut self, model: Model) {
+        self.model.get_or_insert(model);
+    }
+}
+
 impl FaultKind for PowerLoss {
     const NAME: &'static str = "power-loss";
     const NEEDS: &'static [Capability] = &[Capability::PowerLoss, Capability::Restart];

@@ -53,8 +53,13 @@ impl LocalTracer {
         data: &Path,
     ) -> Result<LocalTracer, NodeError> {
         // Admission has checked only the machine on which the run was started.
-        let tracer =
-            check(executable, file, watch.clocks).and_then(|()| Tracer::start(executable, watch, data));
+        let tracer = check(executable, file, watch.clocks).and_then(|()| {
+            let tracer = Tracer::start(executable, watch, data)?;
+            tracer.ask(&Request::Ignore(
+                file.map(|file| file.node.no_data.clone()).unwrap_or_default(),
+            ))?;
+            Ok(tracer)
+        });
         let tracer =
             tracer.map_err(|error| NodeError::process(node, format!("{error}; {}", error.remedy())))?;
         Ok(LocalTracer {
@@ -65,6 +70,19 @@ impl LocalTracer {
 
     pub(super) fn enclose(&self, command: &Command) -> Command {
         self.tracer.enclose(command)
+    }
+
+    /// What the tracer has refused the node, for the error of its exit.
+    pub(super) fn refusal(&self) -> Option<String> {
+        let program = self
+            .tracer
+            .ask(&Request::Status)
+            .ok()?
+            .refused_io_uring
+            .pop_first()?;
+        Some(format!(
+            "the tracer has refused io_uring to {program} with ENOSYS, so the store has to do without it in this run"
+        ))
     }
 
     /// Waits until SIGSTOP has reached all threads.

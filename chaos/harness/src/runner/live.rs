@@ -118,6 +118,7 @@ async fn start_and_drive(
     let began = Instant::now();
     let ports = PortWatch::default();
     let mut testbed = open_testbed(run, &spec, proxy, &ports, manifest).await?;
+    testbed.share_cut_points(&run.steering.cut_points);
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);
@@ -157,7 +158,15 @@ async fn start_and_drive(
     store_record::add_upgrades(testbed.cluster().later_versions(), manifest);
     // A tracer that has failed has taken its node along, which is reported.
     let file_operations = testbed.take_file_operations().await.unwrap_or_default();
+    let first_sights = testbed.first_sights().to_vec();
     let mut errors = testbed.shut_down().await;
+    if !first_sights.is_empty() {
+        let scenario = run.with_measured_time().scenario.with_crash_points(&first_sights);
+        let stored = super::store_scenario(run.folder, &scenario, options);
+        errors
+            .tool_errors
+            .extend(stored.err().map(|error| reports::with_causes(&error)));
+    }
     errors.notes.extend(left);
     if let Some(notice) = abort::record(run.folder, &mut errors) {
         run.abort_notice
@@ -168,6 +177,7 @@ async fn start_and_drive(
         Ok(record) => Ok(RunRecord {
             errors,
             file_operations,
+            crash_points: first_sights.into_iter().map(|(_, point, _)| point).collect(),
             ..record
         }),
         // Crashes too: a node that did not come back may belong to an external cluster.

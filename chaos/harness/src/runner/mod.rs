@@ -48,7 +48,7 @@ use crate::scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
 pub(crate) use self::cleanup::remove_data;
-pub(crate) use self::drive::{FAILOVERS, SLOW_FAILOVER};
+pub(crate) use self::drive::{FAILOVERS, SLOW_FAILOVER, outcome_of_kept_state};
 pub use self::event::RunEvent;
 pub(crate) use self::finished::Finished;
 pub(crate) use self::footprint::{WriteVolume, needs_trial_restarts};
@@ -120,6 +120,10 @@ impl Executed {
 pub(crate) struct Steering {
     /// While it is set, the run begins no episode but its first, and ends with all its checks.
     pub(crate) last_episode: Arc<AtomicBool>,
+    /// Once it is set, the run tries only a few crash states.
+    pub(crate) is_out_of_time: Arc<AtomicBool>,
+    /// The crash points at which this run and others have cut the power.
+    pub(crate) cut_points: crate::testbed::CutPoints,
     /// Set once another cluster of the command runs on this machine too.
     pub(crate) has_company: Arc<AtomicBool>,
 }

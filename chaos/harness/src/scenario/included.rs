@@ -78,11 +78,17 @@ pub(crate) const OF_WORKLOADS: &[Included] = &[
     },
 ];
 
-/// A scenario for any store that cannot run without flags, so that it is no control.
-pub(crate) const UPGRADE: Included = Included {
-    name: "upgrade",
-    text: include_str!("../../../gallery/upgrade.yaml"),
-};
+/// Scenarios for any store that are no controls: one needs flags, and the other a cluster of one node.
+pub(crate) const ON_REQUEST: &[Included] = &[
+    Included {
+        name: "upgrade",
+        text: include_str!("../../../gallery/upgrade.yaml"),
+    },
+    Included {
+        name: "crash-states",
+        text: include_str!("../../../gallery/crash-states.yaml"),
+    },
+];
 
 impl Included {
     /// The scenarios of the controls.

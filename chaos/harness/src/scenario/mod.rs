@@ -61,6 +61,7 @@
 mod admit;
 mod capacity;
 mod clock_rate;
+mod crash_states;
 mod demands;
 mod episodes;
 mod failover_time;
@@ -93,11 +94,12 @@ pub use crate::syntax::{
 };
 pub(crate) use admit::{MemoryAllowance, Refusal, RunOption, admit, admit_here, admit_options};
 pub(crate) use capacity::Capacity;
+pub(crate) use crash_states::CrashStates;
 pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;
 pub(crate) use groups::Group;
-pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS, UPGRADE};
+pub(crate) use included::{INCLUDED, Included, OF_WORKLOADS, ON_REQUEST};
 pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};

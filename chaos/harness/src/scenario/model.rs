@@ -54,6 +54,9 @@ pub struct Scenario {
     /// Short chains of related faults. They run one after the other, beside `faults`, as far as they fit into `duration`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) episodes: Vec<Episode>,
+    /// Keeps what a power cut could leave of the data of each node at each new crash point, and starts the node on that after the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) crash_states: Option<Spanned<super::CrashStates>>,
     /// What the run must satisfy.
     #[serde(default)]
     pub checks: Checks,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tracer::{Action, Moment, Operation, Rule, Watch};
+use tracer::{Action, CrashPoint, FirstSight, Moment, Operation, Rule, Watch};
 
 /// A pattern for paths below the data directory, such as `wal/*.log`. `*` stands for any text, also with `/`, and `?` for one character.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -35,6 +35,10 @@ pub struct FileEvent {
     pub(crate) operation: Operation,
     pub(crate) files: Option<FilePattern>,
     pub(crate) skip: u32,
+    /// Set by a hunt: the event is the first new crash point instead, or after this time any one.
+    /// No file has this, but the event that it has turned out to be.
+    #[schemars(skip)]
+    pub(crate) first_sight: Option<std::time::Duration>,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -80,6 +84,7 @@ impl TryFrom<Written> for FileEvent {
             operation,
             files,
             skip: skip.unwrap_or(0),
+            first_sight: None,
         })
     }
 }
@@ -91,6 +96,7 @@ impl From<FileEvent> for Written {
             operation,
             files,
             skip,
+            ..
         }: FileEvent,
     ) -> Written {
         let [before, after] =
@@ -105,17 +111,41 @@ impl From<FileEvent> for Written {
 }
 
 impl FileEvent {
+    /// The event at a crash point, after so many others there.
+    pub(crate) fn at(point: &CrashPoint, skip: u64) -> FileEvent {
+        FileEvent {
+            moment: point.moment,
+            operation: point.operation,
+            files: Some(FilePattern(point.files.clone())),
+            skip: skip.try_into().unwrap_or(u32::MAX),
+            first_sight: None,
+        }
+    }
+
     pub(crate) fn breakpoint(&self) -> Rule {
+        use Operation::{Create, Remove, Rename, Resize, Sync, Write};
+        let operations = if self.first_sight.is_some() {
+            &[Rename, Create, Remove, Resize, Sync, Write][..]
+        } else {
+            &[self.operation]
+        };
         Rule {
             files: self.files.clone().map(|files| files.0),
             skip: self.skip.into(),
-            ..Rule::new(Action::Break(self.moment), &[self.operation])
+            first_sight: self.first_sight.map(|patience| FirstSight {
+                known: [].into(),
+                patience,
+            }),
+            ..Rule::new(Action::Break(self.moment), operations)
         }
     }
 }
 
 impl fmt::Display for FileEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.first_sight.is_some() {
+            return f.write_str("any operation on a file");
+        }
         write!(f, "{} {}", self.moment, self.operation)?;
         if self.skip > 0 {
             write!(f, " #{}", u64::from(self.skip) + 1)?;

@@ -38,7 +38,7 @@ pub(crate) use crate::monitor::{Awaited, ClusterEvent};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use crate::syntax::Occurrence;
 pub(crate) use command::{CommandCall, NodePlaceholder};
-pub(crate) use disk::{DiskTrouble, Reached};
+pub(crate) use disk::{CutPoints, DiskTrouble, Reached, UNSEEN_ADVICE};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use failed_node::{FailedNode, FailureKind};

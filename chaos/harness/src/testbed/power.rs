@@ -13,18 +13,49 @@ pub(crate) struct PowerCut {
 }
 
 impl PowerCut {
-    /// Records what one node lost.
+    /// Records what one node has lost by itself.
     pub(crate) fn record_loss(&mut self, who: &str, loss: Loss) -> Evidence {
-        // Sectors that survived a torn write were unsynced as well.
-        self.had_unsynced_data |= loss != Loss::default();
+        // Only its length has changed if a file has lost no bytes.
+        self.had_unsynced_data |= loss.files > 0;
+        let Loss {
+            bytes,
+            bytes_survived,
+            names,
+            ..
+        } = loss;
+        self.record_traced_loss(
+            who,
+            &tracer::Loss {
+                bytes,
+                bytes_survived,
+                names,
+                ..tracer::Loss::default()
+            },
+        )
+    }
+
+    /// Records what the tracer of one node has undone.
+    pub(crate) fn record_traced_loss(&mut self, who: &str, loss: &tracer::Loss) -> Evidence {
+        // What has survived a torn cut was unsynced as well.
+        self.had_unsynced_data |= *loss != tracer::Loss::default();
         let parts = [
             (loss.bytes, "unsynced byte", "lost"),
             (loss.bytes_survived, "unsynced byte", "survived"),
             (loss.names, "change", "of file names lost"),
+            (loss.resizes, "resize", "lost"),
+            (
+                loss.changes_survived,
+                "unsynced change",
+                "of names or lengths survived",
+            ),
         ];
         let parts = parts.iter().filter(|(number, ..)| *number > 0);
-        let lost = parts.map(|(number, what, fate)| format!("; {} {fate}", count(number, what)));
-        let lost: String = lost.collect();
+        let mut lost: String = parts
+            .map(|(number, what, fate)| format!("; {} {fate}", count(number, what)))
+            .collect();
+        if !loss.undone.is_empty() {
+            lost += &format!("; undone: {}", loss.undone.join(", "));
+        }
         evidence_of(true, format!("{who} lost its power{lost}"))
     }
 

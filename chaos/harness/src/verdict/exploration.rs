@@ -13,7 +13,6 @@ use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use crate::fault::PlannedFault;
 use crate::scenario::Scenario;
 use crate::store::Capability;
-use crate::syntax::FileEvent;
 
 /// A wait for a recovery is worth shortening if it has lasted this long, and this many times `T`.
 const LONG_WAIT: Duration = Duration::from_secs(30);
@@ -43,8 +42,9 @@ pub(crate) struct Exploration {
     /// For how long the run waited in vain for a recovery, if that was long.
     pub(crate) long_wait: Option<Nanos>,
     pub(crate) file_operations: Vec<tracer::SeenOperation>,
-    /// The operations that steps have waited for, and whether each step then had its effect.
-    pub(crate) file_events: Vec<(FileEvent, bool)>,
+    /// The points at which the power was cut at first sight.
+    pub(crate) crash_points: Vec<tracer::CrashPoint>,
+    pub(crate) crash_states: Option<super::crash_states::TriedStates>,
 }
 
 impl Exploration {
@@ -95,7 +95,8 @@ impl Exploration {
                 reached
             },
             file_operations: record.file_operations.clone(),
-            file_events: file_events(scenario, record),
+            crash_points: record.crash_points.clone(),
+            crash_states: record.crash_states.clone(),
             long_wait: long_wait(scenario, record),
             suspect: suspect(
                 verdict,
@@ -142,32 +143,6 @@ fn cells(scenario: &Scenario, record: &RunRecord, observed: Observed<'_>) -> Cel
 /// Whether a fault was injected, and has not been shown to have had no effect.
 fn has_taken_effect(window: &FaultWindow) -> bool {
     window.injected.is_some() && window.evidence.iter().all(|one| one.effective || one.neutral)
-}
-
-fn file_events(scenario: &Scenario, record: &RunRecord) -> Vec<(FileEvent, bool)> {
-    let steps = record
-        .episodes
-        .runs
-        .iter()
-        .flat_map(|run| run.steps.iter().map(move |step| (run.index, step)));
-    let events = steps.filter_map(|(episode, step)| {
-        let event = scenario
-            .episodes
-            .get(episode)?
-            .steps
-            .get(step.index)?
-            .file_event()?;
-        Some((
-            event.clone(),
-            record
-                .windows
-                .get(step.fault)?
-                .evidence
-                .iter()
-                .any(|one| one.effective),
-        ))
-    });
-    events.collect()
 }
 
 fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {

@@ -9,6 +9,7 @@ mod answers;
 mod company;
 mod consequences;
 mod copied;
+pub(crate) mod crash_states;
 mod deadlines;
 mod evidence;
 mod exploration;
@@ -149,6 +150,7 @@ fn cluster_checks(run: Run<'_>, of_history: &Judged) -> Judged {
         checks.push(agreement.judge(run.context, &mut anomalies));
     }
     checks.extend(nodes::node_checks(run));
+    checks.extend(record.crash_states.as_ref().map(crash_states::TriedStates::check));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
     let whole_load = record.has_whole_load();
@@ -199,6 +201,17 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
     }
     let (_, mut further) = record.node_reads.judge(scenario, record);
     further.extend(validity::unsent_load(record, &judgement.verdict.checks));
+    let has_decided = judgement
+        .verdict
+        .reason
+        .starts_with(CheckName::CrashStates.as_str());
+    for line in record
+        .crash_states
+        .iter()
+        .flat_map(|states| states.statements(has_decided))
+    {
+        judgement.state(&line);
+    }
     further.extend(record.probes.skipped_nodes());
     further.extend(record.other_deadlines(scenario));
     further.extend(circumstances(scenario, record, judgement.verdict.outcome));

@@ -84,6 +84,12 @@ pub(crate) struct RunRecord {
     /// What the tracers have seen since the start of the load.
     #[serde(skip)]
     pub(crate) file_operations: Vec<tracer::SeenOperation>,
+    /// The crash points at which steps have cut the power at first sight.
+    #[serde(skip)]
+    pub(crate) crash_points: Vec<tracer::CrashPoint>,
+    /// Set if the nodes were started on crash states after the final checks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) crash_states: Option<super::crash_states::TriedStates>,
     /// The nodes that have started on a damaged log without reporting it.
     pub(crate) unreported_damage: Vec<String>,
     pub(crate) interrupted: bool,
@@ -185,11 +191,14 @@ impl RunRecord {
             .filter(|_| !self.ended_for_missing_key)
     }
 
-    /// Whether a node has exited without a cause. Other programs may have caused a lack of memory.
+    /// Whether a node has exited without a cause, or failed twice on a crash state. Other programs may have caused a lack of memory.
     pub(crate) fn has_crash(&self) -> bool {
-        self.errors
-            .crashes()
-            .any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
+        let failed_state = self.crash_states.as_ref().and_then(|states| states.worst());
+        failed_state.is_some_and(|state| state.is_repeated)
+            || self
+                .errors
+                .crashes()
+                .any(|crash| crash.kind != crate::testbed::FailureKind::OutOfMemory)
     }
 
     /// The wait after an episode that has run out, or was left with only crashed nodes. No episode has followed it.

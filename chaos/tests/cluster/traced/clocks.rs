@@ -16,6 +16,7 @@ const CLOCKS: Watch = Watch {
     clocks: true,
     drift: true,
     fast_clock: None,
+    crash_states: None,
 };
 const DAY: i64 = 24 * 3600;
 

@@ -6,6 +6,7 @@ mod clocks;
 mod power;
 mod rules;
 pub(crate) mod runs;
+mod states;
 mod stores;
 
 use std::fs;
@@ -24,6 +25,7 @@ const DISKS: Watch = Watch {
     clocks: false,
     drift: false,
     fast_clock: None,
+    crash_states: None,
 };
 
 /// `probe.py` below a tracer, in its data directory.

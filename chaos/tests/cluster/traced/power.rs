@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 
 use tracer::{Model, Request};
@@ -21,7 +22,7 @@ fn synced_changes_survive_and_others_are_undone() {
     for (calls, ext4, posix) in [
         (
             "write('a', 'new'), os.truncate('a', 5000), write('a', '!', 4999, os.O_DSYNC)",
-            "a=new!",
+            "a=old!",
             "a=old!",
         ),
         ("mapped('a', 'new'), os.truncate('a', 5000)", "a=old", "a=old"),
@@ -44,7 +45,51 @@ fn synced_changes_survive_and_others_are_undone() {
         ),
         ("write('b', 'new'), sync('b')", "a=old b=new", "a=old"),
         ("write('b', 'new'), sync('.')", "a=old b=", "a=old b="),
-        ("write('b', 'new'), os.rename('b', 'a'), sync('.')", "a=new", "a="),
+        ("write('b', 'new'), os.rename('b', 'a'), sync('.')", "a=", "a="),
+        (
+            "write('b', ''), write('a', 'new', flags=os.O_DSYNC)",
+            "a=new",
+            "a=new",
+        ),
+        (
+            "write('b', ''), write('a', '!', 5000, os.O_DSYNC)",
+            "a=old! b=",
+            "a=old!",
+        ),
+        (
+            "os.mkdir('d'), sync('.'), write('b', ''), write('d/c', ''), sync('d')",
+            "a=old b= d/",
+            "a=old d/",
+        ),
+        (
+            "write('b', 'new'), sync('b'), sync('.'), exchange('a', 'b')",
+            "a=old b=new",
+            "a=old b=new",
+        ),
+        ("write('a', 'new'), punch('a', 1 << 30, 4096)", "a=old", "a=old"),
+        ("punch('a', 0, 4096)", "a=old", "a=old"),
+        ("submit('a', 'newer')", "a=old", "a=old"),
+        (
+            "submit('a', 'newer', os.O_DSYNC), submit('a', 'bad')",
+            "a=newer",
+            "a=newer",
+        ),
+        (
+            "write('a', 'new'), os.write(os.open('a', os.O_WRONLY | os.O_DSYNC), b'')",
+            "a=old",
+            "a=old",
+        ),
+        (
+            "os.symlink('a', 'b'), sync('.'), write('b', '', flags=os.O_TRUNC), os.unlink('b')",
+            "a=old b=old",
+            "a=old b=old",
+        ),
+        ("protected('a', 'new')", "a=old", "a=old"),
+        (
+            "os.truncate('a', 16 << 20), sync('a'), mapped('a', 'new').flush(4096, 1), os.truncate('a', 3)",
+            "a=old",
+            "a=old",
+        ),
         (
             "write('b', 'new'), sync('b'), os.rename('b', 'a')",
             "a=old b=new",
@@ -148,18 +193,46 @@ fn ext4_tears_whole_pages_and_keeps_a_prefix_and_posix_tears_sectors() {
 }
 
 #[test]
-fn what_cannot_be_seen_is_kept_and_named() {
+fn what_cannot_be_seen_is_kept_and_named_until_it_is_synced() {
     let probe = with_old_file();
+    probe.ask(Request::Ignore(vec!["*messages".to_owned()]));
     probe.run(
-        "os.truncate('a', 9 << 20), sync('a'), mapped('a', 'new'), write('../vote', 'n1'), sync('../vote')",
+        "write('../vote', 'n1'), write('../term', '1'), sync('../term'), sync('..'), os.mkdir('../log')",
     );
-    let unseen = Vec::from_iter(probe.cut(Model::Posix, None).unseen);
+    probe.run("write('../temporary', 'x'), os.unlink('../temporary'), write('b', 'new')");
+    probe.run("write('../messages', ''), os.rename('../messages', 'messages')");
+    probe.run("write('a', 'o' * (65 << 20)), sync('a'), mapped('a', 'new')");
+    let outside = probe.folder.path().canonicalize().unwrap();
     assert_eq!(
-        unseen,
+        Vec::from_iter(probe.cut(Model::Posix, None).unseen),
         [
-            "writes to a (mapped into memory, and larger than 8 MiB)",
-            "writes to vote (outside of the data directory)"
+            format!(
+                "the creation of {}/log (outside of the data directory)",
+                outside.display()
+            ),
+            format!(
+                "writes to {}/vote (outside of the data directory)",
+                outside.display()
+            ),
+            "writes to a (mapped into memory, with more than 64 MiB of data)".to_owned()
         ]
     );
-    assert!(probe.read("a").starts_with("new"));
+    assert!(probe.read("a").starts_with("new") && !probe.data().join("b").exists());
+}
+
+#[test]
+fn a_replaced_file_comes_back_as_the_same_inode_and_the_loss_names_the_missing_syncs() {
+    let probe = with_old_file();
+    let inode = || fs::metadata(probe.data().join("a")).unwrap().ino();
+    let before = inode();
+    probe.run("write('b', 'new'), sync('b'), sync('.'), os.rename('b', 'a'), write('a', '!')");
+    let undone = probe.cut(Model::Posix, None).loss.undone;
+    assert_eq!(
+        undone,
+        [
+            "write to a (the file was not synced)",
+            "rename of b to a (its directory was not synced)"
+        ]
+    );
+    assert_eq!((inode(), probe.files().as_str()), (before, "a=old b=new"));
 }

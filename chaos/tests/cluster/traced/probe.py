@@ -30,6 +30,33 @@ def mapped(name: str, text: str) -> mmap.mmap:
     return memory
 
 
+def protected(name: str, text: str) -> None:
+    """Stores into a mapping that was made for reading."""
+    libc, long = ctypes.CDLL(None), ctypes.c_long
+    libc.mmap.restype = long
+    address = libc.mmap(None, long(4096), mmap.PROT_READ, mmap.MAP_SHARED, os.open(name, os.O_RDWR), long(0))
+    libc.mprotect(long(address), long(4096), mmap.PROT_READ | mmap.PROT_WRITE)
+    ctypes.memmove(address, text.encode(), len(text))
+
+
+def submit(name: str, text: str, flags: int = 0) -> None:
+    """Writes with Linux AIO, and waits for the end of that."""
+    setup, hand_over, wait = {"x86_64": (206, 209, 208), "aarch64": (0, 2, 4)}[os.uname().machine]
+    libc, long, buffer = ctypes.CDLL(None), ctypes.c_long, ctypes.create_string_buffer(text.encode())
+    context, request = long(), (long * 8)(0, 0, 1 | os.open(name, os.O_RDWR | flags) << 32, ctypes.addressof(buffer), len(text))
+    libc.syscall(setup, 1, ctypes.byref(context))
+    assert libc.syscall(hand_over, context, long(1), ctypes.byref(ctypes.pointer(request))) == 1
+    assert libc.syscall(wait, context, long(1), long(1), (long * 4)(), None) == 1
+
+
+def punch(name: str, at: int, length: int) -> None:
+    ctypes.CDLL(None).fallocate(os.open(name, os.O_RDWR), 3, ctypes.c_int64(at), ctypes.c_int64(length))
+
+
+def exchange(name: str, other: str) -> None:
+    ctypes.CDLL(None).renameat2(-100, name.encode(), -100, other.encode(), 2)
+
+
 def read(name: str) -> str:
     return Path(name).read_text()
 

@@ -1,7 +1,9 @@
 //! Errors, stalls and breakpoints.
 
+use std::time::Duration;
+
 use nix::sys::signal::Signal;
-use tracer::{Action, Hits, Model, Moment, Operation, Request, Rule, RuleId, Watch};
+use tracer::{Action, CrashPoint, FirstSight, Hits, Model, Moment, Operation, Request, Rule, RuleId, Watch};
 
 use super::power::with_old_file;
 use super::{DISKS, Probe};
@@ -55,6 +57,52 @@ fn the_pages_of_a_failed_sync_count_as_clean_until_they_are_written_again() {
         probe.ask(end);
         assert_eq!(probe.read("a"), expected, "{then}");
     }
+}
+
+#[test]
+fn each_descriptor_that_was_open_gets_the_error_of_a_sync_once() {
+    let probe = with_old_file();
+    probe.run("globals().update(one=os.open('a', os.O_RDWR), other=os.open('a', os.O_RDWR))");
+    probe.add(EIO, &[Operation::Sync]);
+    assert_eq!(probe.evaluate("os.write(one, b'new'), os.fsync(one)"), "EIO");
+    probe.heal();
+    assert!(probe.ask(Request::Status).owes_errors);
+    let syncs = ["sync('a')", "os.fsync(one)", "os.fsync(other)", "os.fsync(other)"];
+    assert_eq!(
+        syncs.map(|call| probe.evaluate(call)),
+        ["None", "None", "EIO", "None"]
+    );
+}
+
+#[test]
+fn a_breakpoint_at_first_sight_passes_known_points() {
+    let point = |operation, moment| CrashPoint {
+        operation,
+        files: "*.log".to_owned(),
+        moment,
+    };
+    let known = [Operation::Create, Operation::Write, Operation::Rename]
+        .map(|operation| point(operation, Moment::After));
+    let probe = Probe::start(DISKS);
+    let first_sight = Some(FirstSight {
+        known: known.into(),
+        patience: Duration::MAX,
+    });
+    let operations = [Operation::Create, Operation::Write, Operation::Rename];
+    probe.ask(Request::AddRule(
+        RULE,
+        Rule {
+            first_sight,
+            ..Rule::new(Action::Break(Moment::Before), &operations)
+        },
+    ));
+    probe.send("write('1.log', 'x'), write('2.log', 'y'), os.rename('1.log', '3.log')");
+    probe.await_hit();
+    assert_eq!(probe.files(), "1.log=x 2.log=y");
+    assert_eq!(
+        probe.heal().point,
+        Some((point(Operation::Rename, Moment::Before), 0))
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@ use reports::record::CheckStatus;
 use tracer::{Request, Tracer};
 
 use super::DISKS;
-use crate::runs::{Scratch, faults, printed, without_deadlines};
+use crate::runs::{Scratch, assert_judged_alike, chaos, faults, printed, without_deadlines};
 
 pub(crate) const STORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/log.yaml");
 
@@ -109,7 +109,12 @@ fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
         (
             "cd \"$1\"; echo >f; sync f .",
             CheckStatus::Inconclusive,
-            "cannot see all writes",
+            "has written nothing",
+        ),
+        (
+            "cd \"$0\"; echo >f; (while :; do echo >>../wal; sleep 0.1; done) & :",
+            CheckStatus::Inconclusive,
+            "wal (outside of the data directory)",
         ),
         ("true", CheckStatus::Inconclusive, "has written nothing"),
     ] {
@@ -133,6 +138,45 @@ fn a_cut_that_finds_nothing_unsynced_has_worked_unless_the_data_is_elsewhere() {
         let evidence = format!("{:?}", faults(&scratch));
         assert!(evidence.contains(said), "{evidence}");
     }
+}
+
+/// Runs the store without a fault, and starts it on its crash states.
+fn try_states(scratch: &Scratch, bug: &str, states: &str) -> Output {
+    let scenario = scratch.write(&without_deadlines(&format!(
+        "name: states\nduration: 2s\nworkload: {{ mix: {{ put: 9, get: 1 }}, rate: 80/s, fresh_keys: 100% }}\ncrash_states: {states}\n"
+    )));
+    scratch.run(&scenario, &["--target", STORE, "--with", &format!("bug={bug}")])
+}
+
+#[test]
+fn a_sound_store_passes_its_crash_states() {
+    let scratch = Scratch::new();
+    printed(&try_states(&scratch, "none", "{ model: posix, for: 8s }"), 0);
+    assert_eq!(scratch.status_of("crash_states"), CheckStatus::Pass);
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn a_crash_state_shows_a_loss_without_any_aim_and_is_kept_with_a_command() {
+    let scratch = Scratch::new();
+    let said = printed(&try_states(&scratch, "removes-first", "{ for: 10m }"), 1);
+    let state = scratch.out().join("crash-states/1");
+    assert!(
+        said.contains("n1 loses") && said.contains(state.to_str().unwrap()),
+        "{said}"
+    );
+    assert_judged_alike(&scratch.out());
+    let again = scratch.folder.path().join("again");
+    let replay = chaos(&[
+        "replay",
+        state.to_str().unwrap(),
+        "--out",
+        again.to_str().unwrap(),
+    ])
+    .output()
+    .unwrap();
+    assert!(printed(&replay, 1).contains("; reproduced"), "{replay:?}");
+    scratch.wait_until_gone();
 }
 
 #[test]

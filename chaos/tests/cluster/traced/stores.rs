@@ -52,3 +52,49 @@ fn postgres_survives_torn_cuts() {
         "{ target: postgres, with: { dcs: etcd, synchronous_mode: true, synchronous_mode_strict: true } }",
     );
 }
+
+/// Tries every crash state of a storage engine, and returns what the run has printed.
+fn try_engine(engine: &str, sync: &str, code: i32) -> String {
+    let (scratch, store) = (
+        Scratch::new(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/traced/engine.yaml"),
+    );
+    let scenario = include_str!("../../../gallery/crash-states.yaml").replace("for: 1m", "for: 30m");
+    let settings = [format!("engine={engine}"), format!("sync={sync}")];
+    printed(
+        &scratch.run(
+            &scratch.write(&scenario),
+            &["--target", store, "--with", &settings[0], "--with", &settings[1]],
+        ),
+        code,
+    )
+}
+
+const ENGINES: [&str; 5] = ["sqlite-wal", "sqlite-delete", "lmdb", "lmdb-writemap", "rocksdb"];
+
+#[test]
+#[ignore = "needs the Python packages lmdb and rocksdict"]
+fn engines_in_their_durable_settings_pass_every_crash_state() {
+    for engine in ENGINES {
+        let printed = try_engine(engine, "always", 0);
+        println!(
+            "{engine}: {}",
+            printed
+                .lines()
+                .find(|line| line.contains("the store started on"))
+                .unwrap()
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs the Python packages lmdb and rocksdict"]
+fn engines_that_do_not_sync_lose_writes_in_a_crash_state() {
+    for engine in ENGINES {
+        let printed = try_engine(engine, "never", 1);
+        assert!(
+            printed.contains("crash_states: n1 loses") && printed.contains("was not synced"),
+            "{engine}: {printed}"
+        );
+    }
+}

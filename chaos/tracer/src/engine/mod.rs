@@ -4,12 +4,13 @@
 
 mod abi;
 mod clock;
+mod crash;
 mod disk;
 mod filter;
 mod journal;
 mod thread;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
@@ -37,10 +38,18 @@ struct Engine {
     threads: HashMap<Thread, bool>,
     disk: Disk,
     clocks: Option<Clocks>,
+    refused_io_uring: BTreeSet<String>,
 }
 
 /// Serves requests until standard input, a Unix socket, is closed. The process must have no other thread and no children.
 pub fn serve(args: &TracerArgs) -> io::Result<()> {
+    let served = serve_requests(args);
+    // Whoever has started the tracer may have been killed.
+    let _ = std::fs::remove_dir_all(crate::client::own_directory(&args.data));
+    served
+}
+
+fn serve_requests(args: &TracerArgs) -> io::Result<()> {
     // The journal keeps its files open.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
@@ -49,11 +58,7 @@ pub fn serve(args: &TracerArgs) -> io::Result<()> {
     let stops = SignalFd::with_flags(&stops, SfdFlags::SFD_NONBLOCK)?;
     let channel = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut requests = BufReader::new(&channel).lines();
-    let mut engine = Engine {
-        threads: HashMap::new(),
-        disk: Disk::new(&args.data)?,
-        clocks: args.watch.clocks.then(Clocks::new),
-    };
+    let mut engine = Engine::new(args)?;
     loop {
         let timeout = engine.disk.advance().saturating_duration_since(Instant::now());
         let mut ready = [channel.as_fd(), stops.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
@@ -79,13 +84,22 @@ pub fn serve(args: &TracerArgs) -> io::Result<()> {
 }
 
 impl Engine {
+    fn new(args: &TracerArgs) -> io::Result<Engine> {
+        Ok(Engine {
+            threads: HashMap::new(),
+            disk: Disk::new(&args.data)?,
+            clocks: args.watch.clocks.then(Clocks::new),
+            refused_io_uring: BTreeSet::new(),
+        })
+    }
+
     fn handle(&mut self, thread: Thread, stop: Stop) {
         if stop == Stop::Ended {
             return self.forget(thread);
         }
         let is_new = self.threads.insert(thread, stop == Stop::Suspended).is_none();
         if is_new {
-            self.disk.note_thread();
+            self.disk.note_thread(thread);
         }
         if let Some(clocks) = self.clocks.as_mut().filter(|_| is_new) {
             clocks.adopt(thread);
@@ -106,6 +120,7 @@ impl Engine {
                     .chain([thread])
                     .for_each(|id| self.forget(id));
                 self.threads.insert(thread, false);
+                self.disk.descriptors.add(thread);
                 if let Some(clocks) = &mut self.clocks {
                     clocks.install(thread);
                 }
@@ -127,9 +142,7 @@ impl Engine {
         match (call.number(), &mut self.clocks) {
             // Its writes and timeouts are no system calls. Programs fall back on those, as on an old kernel.
             (libc::SYS_io_uring_setup, _) => {
-                self.disk
-                    .journal
-                    .note_unseen(format!("io_uring, so {} got ENOSYS for it", thread.program()));
+                self.refused_io_uring.insert(thread.program());
                 call.fail(Errno::ENOSYS);
             }
             (number, Some(clocks)) if clock::handles(number) => clocks.enter(call),
@@ -151,6 +164,8 @@ impl Engine {
             bytes_inherited: self.disk.journal.bytes_inherited(),
             has_written: self.disk.has_written,
             unseen: self.disk.journal.unseen(),
+            owes_errors: self.disk.descriptors.take_owes_errors(),
+            refused_io_uring: self.refused_io_uring.clone(),
             ..Report::default()
         };
         let no_clocks = "cannot skew clocks that it does not watch";
@@ -158,14 +173,15 @@ impl Engine {
             Request::Attach(pid) => self
                 .attach(pid)
                 .map_err(|error| format!("cannot use ptrace: {}", error.desc()))?,
+            Request::Ignore(patterns) => self.disk.journal.unseen.ignore(&patterns),
             Request::Status => {}
-            Request::AddRule(id, rule) => self.disk.rules.add(id, rule),
+            Request::AddRule(id, rule) => self.disk.add_rule(id, rule),
             Request::Hits(id) => report.hits = self.disk.rules.hits(id),
             Request::RemoveRule(id) => report.hits = self.disk.remove_rule(id),
             Request::SpeedUp(clock) => self.clocks.as_mut().ok_or(no_clocks)?.speed_up(clock),
             Request::AddSkew(id, skew) => self.clocks.as_mut().ok_or(no_clocks)?.add(id, skew),
             Request::RemoveSkew(id) => report.readings = self.clocks.as_mut().ok_or(no_clocks)?.remove(id),
-            Request::SyncAll => self.disk.journal.sync_all(),
+            Request::SyncAll => self.disk.sync_all(),
             Request::Evict => self
                 .disk
                 .journal
@@ -174,9 +190,32 @@ impl Engine {
             Request::CutPower { model, torn } => {
                 self.kill_all();
                 let cut = self.disk.journal.cut_power(model, torn);
-                report.loss = cut.map_err(|error| format!("cannot undo unsynced changes: {error}"))?;
+                (report.loss, report.unseen) =
+                    cut.map_err(|error| format!("cannot undo unsynced changes: {error}"))?;
             }
             Request::TakeOperations => report.operations = self.disk.census.take(),
+            Request::KeepStates(model) => self.disk.images.begin(model),
+            Request::ListStates(seed) => {
+                self.kill_all();
+                report.crash_states = self
+                    .disk
+                    .list_states(seed)
+                    .map_err(|error| format!("cannot copy the data directory: {error}"))?;
+            }
+            Request::BuildState(state, into) => {
+                self.kill_all();
+                self.disk.journal.forget();
+                let built = self.disk.images.build(state, into.as_deref());
+                built.map_err(|error| format!("cannot build a crash state: {error}"))?;
+            }
+            Request::ReplaceData(from) => {
+                self.kill_all();
+                self.disk.journal.forget();
+                self.disk
+                    .images
+                    .replace_data(&from)
+                    .map_err(|error| format!("cannot copy {}: {error}", from.display()))?;
+            }
         }
         report.is_suspended = self
             .threads
@@ -188,13 +227,13 @@ impl Engine {
     }
 
     fn attach(&mut self, pid: i32) -> nix::Result<()> {
-        self.disk.note_start();
         let deadline = Instant::now() + ATTACH_TIMEOUT;
         loop {
             match Thread::seize(pid) {
                 Err(Errno::EPERM) if Instant::now() < deadline => std::thread::sleep(ATTACH_INTERVAL),
                 seized => {
                     self.threads.insert(seized?, false);
+                    self.disk.note_start(seized?);
                     return Ok(());
                 }
             }

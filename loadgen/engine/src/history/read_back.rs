@@ -163,6 +163,23 @@ impl ReadBack {
         }
     }
 
+    /// Reads the keys with these numbers, each until it is answered. Returns the completions in their order, or `None` after the `deadline`.
+    pub async fn keys(self: &Arc<Self>, numbers: &[u64], deadline: Instant) -> Option<Vec<Event>> {
+        let (log, mut readers) = (Arc::new(HistoryLog::new(self.clock, false)), JoinSet::new());
+        for numbers in numbers.chunks(numbers.len().div_ceil(self.concurrency as usize).max(1)) {
+            let (this, log, numbers) = (Arc::clone(self), Arc::clone(&log), numbers.to_vec());
+            readers.spawn(async move {
+                for number in numbers {
+                    this.read_until(&Mutex::new(deadline), &log, this.new_process(), number)
+                        .await;
+                }
+            });
+        }
+        readers.join_all().await;
+        let mut answers: std::collections::HashMap<u64, Event> = lock(&self.answers).drain(..).collect();
+        numbers.iter().map(|number| answers.remove(number)).collect()
+    }
+
     /// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline has passed.
     async fn read_until(
         &self,

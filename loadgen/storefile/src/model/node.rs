@@ -58,6 +58,10 @@ pub struct Node {
     /// What the store promises of a node whose disk has returned `EIO` or `ENOSPC`.
     #[serde(default)]
     pub on_disk_error: OnDiskError,
+    /// Patterns for files that hold no data, such as `*/server.log`: for the path below `{data}`, or else for the absolute one. A power
+    /// loss is inconclusive if the tracer could not see or undo an unsynced write to any other file.
+    #[serde(default)]
+    pub no_data: Vec<String>,
     /// The network in which the nodes run.
     #[serde(default)]
     pub network: Network,

@@ -34,6 +34,8 @@ choices:
   parallel-syncs: { if: '{with.parallel-syncs}', then: ['{with.parallel-syncs}'], else: ['{nodes}'] }
 
 node:
+  # A Sentinel syncs what it has learnt of the others, and keeps no key.
+  no_data: ['*/sentinel.conf*']
   files:
     # Replicas join at once instead of after five seconds, and notice soon that their primary is gone. DEBUG is for the digest of the data.
     # Of settings that are given twice, the last one counts.

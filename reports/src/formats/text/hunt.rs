@@ -119,6 +119,15 @@ fn coverage(hunt: &Hunt, fact: &mut impl FnMut(&str, String)) {
             format!("the power was cut at {cut} of {all} of operations on files"),
         );
     }
+    if hunt.counts.crash_states > 0 {
+        fact(
+            "crash states:",
+            format!(
+                "nodes were started on {}",
+                format::grouped(hunt.counts.crash_states)
+            ),
+        );
+    }
 }
 
 fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {

@@ -1,271 +1,277 @@
 //! Aims power cuts at the operations that a store makes on its files, without knowing the store.
 //!
-//! The tracers of each run report which operations they have seen on which kinds of file. In later runs, every other episode waits for one
-//! of them, the least tried first.
+//! A step holds its node at the first crash point at which the hunt has not cut the power yet. So a point that comes once is cut that once.
+//! The record of the run has the point that each step has reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use record::CrashPointCount;
 use serde::Deserialize;
 use serde_json::json;
-use tracer::{Model, Moment, Operation};
+use stores::store::Allows;
+use tracer::{CrashPoint, Model, Moment, Operation};
 
+use crate::fault::Fault;
 use crate::fault::episode::Episode;
 use crate::scenario::Scenario;
-use crate::syntax::{FileEvent, FilePattern};
+use crate::syntax::FileEvent;
+use crate::testbed::CutPoints;
 use crate::verdict::Exploration;
+use crate::verdict::crash_states::Demand;
 
-/// A store that gives its files random names has ever new points. Beyond this many, a new one replaces the least known.
+/// Beyond this many, a point is listed only once it is cut.
 const POINTS_MAX: usize = 500;
+/// How long a step waits for a new point under load, and in a recovery. After that, any point will do.
+const PATIENCE: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
+/// How much longer it waits for any point.
+const LAST_CHANCE: Duration = Duration::from_secs(3);
+const AIMED_PER_DRAWN: usize = 2;
+/// So many cuts in a row interrupt the recovery from the one before: if few points are left, and if many are.
+const CUTS_IN_RECOVERY: [usize; 2] = [2, 8];
+const MANY_POINTS: usize = 20;
 
-/// By operation and pattern of files. The order of operations puts changes of names, which are rare and risky, first.
 #[derive(Default)]
-pub(super) struct CrashPoints(BTreeMap<(Operation, String), Point>);
-
-#[derive(Clone, Copy, Default)]
-struct Point {
-    is_seen_under_load: bool,
-    /// The nodes and runs that have made the operation.
-    sightings: u64,
-    tries: u64,
-    before: u64,
-    after: u64,
-}
-
-impl Point {
-    /// The lowest is tried next. A file that was seen only once may have a random name, so it waits until others were cut from both sides.
-    fn rank(&self) -> (u64, bool) {
-        (
-            self.tries + 2 * u64::from(self.sightings < 2),
-            !self.is_seen_under_load,
-        )
-    }
+pub(super) struct CrashPoints {
+    /// By operation and pattern of files.
+    points: BTreeMap<(Operation, String), CrashPointCount>,
+    /// The points that were cut, also in runs that are under way.
+    cut: BTreeSet<CrashPoint>,
+    /// Whether a run with one node, and one with several, has been unable to try any crash state. Later ones do not try again.
+    pub(super) lacks_states: [bool; 2],
+    /// The classes of the crash states that were tried.
+    pub(super) tried_states: BTreeSet<String>,
 }
 
 impl CrashPoints {
     /// The points of a record.
     pub(super) fn of(counts: &[CrashPointCount]) -> CrashPoints {
         let points = counts.iter().filter_map(|count| {
-            let point = Point {
-                is_seen_under_load: count.is_seen_under_load,
-                sightings: count.sightings,
-                tries: count.tries.max(count.before + count.after),
-                before: count.before,
-                after: count.after,
-            };
             let operation = Operation::deserialize(json!(count.operation)).ok()?;
-            Some(((operation, count.files.clone()), point))
+            Some(((operation, count.files.clone()), count.clone()))
         });
-        CrashPoints(points.collect())
+        let points: BTreeMap<_, CrashPointCount> = points.collect();
+        let cut = points.iter().flat_map(|((operation, files), count)| {
+            let sides = [(Moment::Before, count.before), (Moment::After, count.after)]
+                .into_iter()
+                .filter(|(_, cuts)| *cuts > 0);
+            sides.map(|(moment, _)| CrashPoint {
+                operation: *operation,
+                files: files.clone(),
+                moment,
+            })
+        });
+        CrashPoints {
+            cut: cut.collect(),
+            points,
+            ..CrashPoints::default()
+        }
     }
 
-    fn make_room(&mut self) {
-        let least = self
-            .0
-            .iter()
-            .min_by_key(|(_, point)| (point.before + point.after, point.sightings));
-        if let Some(key) = least.map(|(key, _)| key.clone()) {
-            self.0.remove(&key);
+    /// Exchanges the cut points with a run that is under way.
+    pub(super) fn share(&mut self, run: &CutPoints) {
+        let mut run = run.lock();
+        if *run != self.cut {
+            self.cut.append(&mut run);
+            run.clone_from(&self.cut);
         }
+    }
+
+    fn entry(&mut self, operation: Operation, files: &str) -> &mut CrashPointCount {
+        let new = || CrashPointCount {
+            operation: operation.to_string(),
+            files: files.to_owned(),
+            ..CrashPointCount::default()
+        };
+        self.points
+            .entry((operation, files.to_owned()))
+            .or_insert_with(new)
     }
 
     pub(super) fn learn(&mut self, run: &Exploration) {
         for seen in &run.file_operations {
-            let key = (seen.operation, seen.files.clone());
-            if self.0.len() >= POINTS_MAX && !self.0.contains_key(&key) {
-                self.make_room();
+            if self.points.len() < POINTS_MAX
+                || self.points.contains_key(&(seen.operation, seen.files.clone()))
+            {
+                self.entry(seen.operation, &seen.files).sightings += 1;
             }
-            let point = self.0.entry(key).or_default();
-            point.is_seen_under_load |= !seen.is_of_restart;
-            point.sightings += 1;
         }
-        for (event, has_come) in &run.file_events {
-            let Some(point) = event
-                .files
-                .clone()
-                .and_then(|files| self.0.get_mut(&(event.operation, files.0)))
-            else {
-                continue;
-            };
-            point.tries += 1;
-            match event.moment {
-                Moment::Before => point.before += u64::from(*has_come),
-                Moment::After => point.after += u64::from(*has_come),
-            }
+        for point in &run.crash_points {
+            let count = self.entry(point.operation, &point.files);
+            count.tries += 1;
+            *(if point.moment == Moment::Before {
+                &mut count.before
+            } else {
+                &mut count.after
+            }) += 1;
+        }
+        self.tried_states.extend(
+            run.crash_states
+                .iter()
+                .flat_map(|states| states.classes.iter().cloned()),
+        );
+        if let Some(states) = &run.crash_states {
+            self.lacks_states[usize::from(states.demand == Demand::StartAlone)] |= states.tried == 0;
         }
     }
 
-    /// Adds aimed episodes to those of a scenario. Before anything is known, one waits for any sync, so that the nodes are traced.
+    /// Puts aimed episodes between those of a scenario.
     pub(super) fn aim(&self, scenario: &mut Scenario, model: Model) {
-        if self.0.is_empty() {
-            let event = FileEvent {
-                moment: Moment::Before,
-                operation: Operation::Sync,
-                files: None,
-                skip: 0,
-            };
-            return scenario
-                .episodes
-                .insert(scenario.episodes.len().min(1), episode(&event, None, true, model));
-        }
-        let mut points = self.0.clone();
+        // A store that may lose what all nodes have acknowledged need not form again either.
+        let guarantees = scenario.guarantees(&scenario.cluster.settings());
+        let may_forget = guarantees
+            .allowances
+            .iter()
+            .any(|one| matches!(one.allows, Allows::LossInCrash { .. }));
+        let survives_outages = !may_forget
+            && scenario
+                .cluster
+                .target
+                .file()
+                .is_none_or(|file| file.episodes.survives_total_outages);
+        let uncut = self
+            .points
+            .values()
+            .filter(|count| count.before + count.after == 0)
+            .count();
+        let (cuts, mut numbers) = (
+            CUTS_IN_RECOVERY[usize::from(self.points.is_empty() || uncut >= MANY_POINTS)],
+            0..,
+        );
         for drawn in std::mem::take(&mut scenario.episodes) {
-            scenario.episodes.push(drawn);
-            let Some(((operation, files), point)) = points.iter_mut().min_by_key(|(_, point)| point.rank())
-            else {
-                continue;
-            };
-            // Most is at risk before a sync, and after anything else.
-            let is_before = (*operation == Operation::Sync) == (point.before + point.after).is_multiple_of(2);
-            let moment = if is_before { Moment::Before } else { Moment::After };
-            let event = FileEvent {
-                moment,
-                operation: *operation,
-                files: Some(FilePattern(files.clone())),
-                skip: 0,
-            };
-            // Each time that the operation has not come, the next circumstance is tried.
-            let circumstance =
-                point.tries - point.before - point.after + u64::from(!point.is_seen_under_load);
-            let restarted = [None, Some("random"), Some("leader")][circumstance as usize % 3];
-            scenario
-                .episodes
-                .push(episode(&event, restarted, point.tries % 3 != 2, model));
-            (point.tries, point.before) = (point.tries + 1, point.before + 1);
+            let aimed = numbers
+                .by_ref()
+                .take(AIMED_PER_DRAWN)
+                .map(|number| episode(number, cuts, survives_outages, model));
+            scenario.episodes.extend(aimed.chain([drawn]));
         }
     }
 
     pub(super) fn counts(&self) -> Vec<CrashPointCount> {
-        let counts = self.0.iter().map(|((operation, files), point)| CrashPointCount {
-            operation: operation.to_string(),
-            files: files.clone(),
-            tries: point.tries,
-            before: point.before,
-            after: point.after,
-            sightings: point.sightings,
-            is_seen_under_load: point.is_seen_under_load,
-        });
-        counts.collect()
+        self.points.values().cloned().collect()
     }
 }
 
-/// Cuts the power of the first node that makes the operation; or of the node that is `restarted`, while it recovers and catches up.
-fn episode(event: &FileEvent, restarted: Option<&str>, torn: bool, model: Model) -> Episode {
-    let name = format!("cut-{}-{}", event.moment, event.operation);
-    let written = match restarted {
-        None => json!({
-            "name": name,
-            "steps": [{ "power-loss": { "target": "source", "on": event, "within": "3s", "torn": torn, "model": model, "for": "0.2T" } }],
-        }),
-        Some(node) => json!({
-            "name": name,
-            "roles": { "a": node },
-            "steps": [
-                { "kill": { "id": "down", "target": "a", "for": "1.5T" } },
-                { "power-loss": { "target": "a", "after": "down", "on": event, "within": "4s", "torn": torn, "model": model, "for": "0.2T" } },
-            ],
-        }),
+/// Gives the drawn power cuts of a scenario a model.
+pub(super) fn set_model(scenario: &mut Scenario, model: Model) {
+    for step in scenario
+        .episodes
+        .iter_mut()
+        .flat_map(|episode| &mut episode.steps)
+    {
+        if let Fault::PowerLoss(cut) = &mut step.value.kind {
+            cut.default_to(model);
+        }
+    }
+}
+
+/// The aimed episode with this number. One of each pair hits the load, or the recovery from a drawn episode, and the other a restart.
+fn episode(number: usize, cuts: usize, survives_outages: bool, model: Model) -> Episode {
+    let is_of_restart = number % 2 == 1;
+    let patience = PATIENCE[usize::from(is_of_restart)];
+    let cut = |turn: usize, target: &str| {
+        let (within, torn) = (
+            format!("{}s", (patience + LAST_CHANCE).as_secs()),
+            (number + turn) % 3 != 2,
+        );
+        let mut cut = json!({ "id": format!("s{turn}"), "target": target, "on": { "before": "sync" }, "within": within, "torn": torn, "model": model, "for": "0.1T" });
+        if turn > 0 {
+            cut["after"] = json!(format!("s{}", turn - 1));
+        }
+        json!({ "power-loss": cut })
     };
-    Episode::deserialize(&written).expect("it has the syntax of an episode")
+    // The other nodes hide what one has lost, so every other cut under load hits all.
+    let written = match (number % 4, survives_outages) {
+        (0, true) => json!({ "name": "cut-all-at-new-point", "steps": [cut(0, "all")] }),
+        (0 | 2, _) => {
+            json!({ "name": "cut-at-new-point", "wait": !survives_outages, "steps": [cut(0, "source")] })
+        }
+        (side, _) => {
+            let kill = json!({ "kill": { "id": "s0", "target": "a", "for": "1.5T" } });
+            let steps = Vec::from_iter([kill].into_iter().chain((1..=cuts).map(|turn| cut(turn, "a"))));
+            json!({ "name": "cut-recovery-at-new-points", "roles": { "a": if side == 1 { "random" } else { "leader" } }, "steps": steps })
+        }
+    };
+    let mut episode = Episode::deserialize(&written).expect("it has the syntax of an episode");
+    for step in &mut episode.steps {
+        if let Some(event) = step.file_event().cloned() {
+            step.value.wait_for(FileEvent {
+                first_sight: Some(patience),
+                ..event
+            });
+        }
+    }
+    episode
 }
 
 #[cfg(test)]
 mod tests {
-    use tracer::SeenOperation;
-
     use super::*;
 
-    /// The events of the aimed episodes among four drawn ones, each with its number of steps.
-    fn aims(points: &CrashPoints) -> Vec<(FileEvent, usize)> {
-        let drawn = "{ name: e, steps: [kill: { target: n1, for: 1T }] }, ".repeat(4);
-        let text = format!("name: a\nduration: 600s\ncluster: {{ target: etcd }}\nepisodes: [{drawn}]");
+    fn aimed(points: &CrashPoints, store: &str) -> Scenario {
+        let drawn = "{ name: e, steps: [kill: { target: n1, for: 1T }] }, ".repeat(2);
+        let text = format!("name: a\nduration: 900s\ncluster: {{ target: {store} }}\nepisodes: [{drawn}]");
         let mut scenario = Scenario::parse("a.yaml", &text).expect("it is valid");
         points.aim(&mut scenario, Model::Posix);
-        assert!(scenario.to_yaml().contains("model: posix"));
-        let scenario =
-            Scenario::parse("b.yaml", &scenario.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
-        let episodes = scenario.episodes.iter();
-        episodes
-            .filter_map(|episode| Some((episode.steps.last()?.file_event()?.clone(), episode.steps.len())))
-            .collect()
+        scenario
     }
 
     #[test]
-    fn each_operation_is_tried_from_both_sides_and_after_a_restart_if_it_does_not_come() {
-        let shown = |points: &CrashPoints| {
-            Vec::from_iter(
-                aims(points)
-                    .iter()
-                    .map(|(event, steps)| format!("{event}, {steps}")),
-            )
+    fn a_point_that_was_cut_is_known_to_other_runs_and_is_recorded_as_a_plain_event() {
+        let point = CrashPoint {
+            operation: Operation::Rename,
+            files: "*.snap".to_owned(),
+            moment: Moment::After,
         };
         let mut points = CrashPoints::default();
-        assert_eq!(shown(&points), ["before sync, 1"]);
-        let seen = [
-            (Operation::Sync, "log", false),
-            (Operation::Rename, "*.snap", true),
-        ];
-        let seen = seen.map(|(operation, files, is_of_restart)| SeenOperation {
-            operation,
-            files: files.to_owned(),
-            is_of_restart,
-        });
         points.learn(&Exploration {
-            file_operations: seen.into(),
+            crash_points: vec![point.clone()],
             ..Exploration::default()
         });
-        assert_eq!(
-            shown(&points),
-            [
-                "before sync of log, 1",
-                "after rename of *.snap, 2",
-                "after sync of log, 1",
-                "before rename of *.snap, 2"
-            ]
+        // A resumed hunt knows the same.
+        let (mut points, one, other) = (
+            CrashPoints::of(&points.counts()),
+            CutPoints::default(),
+            CutPoints::default(),
         );
+        let before = CrashPoint {
+            moment: Moment::Before,
+            ..point.clone()
+        };
+        one.lock().insert(before.clone());
+        points.share(&one);
+        points.share(&other);
+        assert_eq!(*other.lock(), [before, point.clone()].into());
 
-        let file_events = aims(&points)
-            .into_iter()
-            .map(|(event, _)| event)
-            .zip([false, true])
-            .collect();
-        points.learn(&Exploration {
-            file_events,
-            ..Exploration::default()
-        });
-        assert_eq!(
-            shown(&points)[..2],
-            ["before sync of log, 2", "before rename of *.snap, 2"]
+        let scenario = aimed(&points, "etcd");
+        let sights = scenario.steps().filter_map(|step| step.file_event()?.first_sight);
+        assert_eq!(sights.count(), 2 + 2 * CUTS_IN_RECOVERY[0]);
+        let recorded = scenario.with_crash_points(&[(2, point, 4)]).to_yaml();
+        let recorded = Scenario::parse("b.yaml", &recorded).unwrap_or_else(|error| panic!("{error}"));
+        let events = Vec::from_iter(
+            recorded
+                .steps()
+                .take(3)
+                .map(|step| step.file_event().map(FileEvent::to_string)),
         );
         assert_eq!(
-            Vec::from_iter(points.counts().iter().map(|one| (one.tries, one.after))),
-            [(1, 1), (1, 0)]
-        );
-        assert_eq!(
-            shown(&CrashPoints::of(&points.counts())),
-            shown(&points),
-            "a resumed hunt aims the same"
+            events,
+            [
+                Some("before sync".to_owned()),
+                None,
+                Some("after rename #5 of *.snap".to_owned())
+            ]
         );
     }
 
     #[test]
-    fn files_with_random_names_do_not_add_up_or_push_out_the_others() {
-        let mut points = CrashPoints::default();
-        for run in 0..2 * POINTS_MAX {
-            let seen = ["log".to_owned(), format!("temporary-{run}")].map(|files| SeenOperation {
-                operation: Operation::Sync,
-                files,
-                is_of_restart: false,
-            });
-            points.learn(&Exploration {
-                file_operations: seen.into(),
-                ..Exploration::default()
-            });
-        }
-        let counts = points.counts();
-        assert_eq!(
-            (counts.len(), counts[0].sightings),
-            (POINTS_MAX, 2 * POINTS_MAX as u64)
-        );
+    fn a_store_that_survives_no_total_outage_loses_one_node_at_a_time() {
+        let is_bold = |store| {
+            aimed(&CrashPoints::default(), store)
+                .episodes
+                .iter()
+                .any(|episode| !episode.wait || episode.name.contains("all"))
+        };
+        assert!(is_bold("etcd") && !is_bold("galera") && !is_bold("nats"));
     }
 }

@@ -95,6 +95,7 @@ impl Hunter<'_> {
             return Ok(());
         }
         let (mut scenario, ran) = (first.scenario.scenario, first.folder.read_episodes()?);
+        scenario.crash_states.take_if(|_| !symptom.is_of_crash_state());
         scenario.episodes = episodes_to_repeat(&scenario.episodes, &ran);
         let load = first
             .folder
@@ -220,7 +221,7 @@ impl Hunter<'_> {
         };
         let recorded = RecordedRun::read(run, self.arguments.on.as_deref(), secrets)?;
         let (theirs, arguments) = (&recorded.scenario.scenario, &recorded.arguments);
-        let ours = draw(&self.selected, self.place.as_ref(), recorded.seed);
+        let ours = draw(&self.selected.scenario, self.place.as_ref(), recorded.seed);
         let chosen = runner::hazards(&ours, &self.arguments.node_arguments, None);
         let named = runner::hazards(theirs, &arguments.node_arguments, arguments.toxiproxy.as_deref());
         let file = |scenario: &Scenario| scenario.cluster.target.user_file().map(|file| &file.text);

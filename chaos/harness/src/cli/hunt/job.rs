@@ -9,18 +9,19 @@ use hosts::place::Inventory;
 use record::{HuntEnd, HuntTimes, Outcome, RunFolder, Verdict};
 
 use super::super::run::options;
-use super::super::selection::SelectedScenario;
 use super::super::shrink::remove;
 use super::Hunter;
+use super::crash_points::set_model;
 use super::directory::RUNS;
 use super::ledger::{Confirmation, Ended, Entry, Ledger, headline};
 use super::processes::Ran;
 use crate::cli::scheduler::Slot;
 use crate::panics;
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
-use crate::scenario::{Scenario, Span};
+use crate::scenario::{CrashStates, Scenario, Span};
 use crate::sim;
 use crate::verdict::Exploration;
+use tracer::Model;
 
 /// A run draws the episodes of a scenario that lasts this many times `T`. Then a new cluster, with other settings, is worth its start.
 const RUN_LENGTH: u32 = 100;
@@ -30,6 +31,11 @@ const LOAD_ALLOWANCE: Duration = Duration::from_secs(120);
 const SIMULATED_LOAD_MAX: Duration = Duration::from_secs(600);
 /// With fast clocks, one of so many runs has the real one.
 const RUNS_PER_REAL_CLOCK: u64 = 5;
+
+/// One of so many runs has a single node, if the store allows that: only such a node is asked for its writes in each crash state.
+const RUNS_PER_SINGLE_NODE: u64 = 4;
+/// Such a run is mostly for its crash states.
+const EPISODES_OF_SINGLE_NODE: usize = 9;
 
 /// A run that is to be made.
 pub(super) struct Planned {
@@ -41,12 +47,12 @@ pub(super) struct Planned {
 }
 
 /// The scenario of a seed, with the episodes for [`RUN_LENGTH`]. Its run ends with them, however long `T` turns out to be.
-pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed: u64) -> Scenario {
-    let unit = selected.scenario.failover_time_or_nominal();
+pub(super) fn draw(selected: &Scenario, place: Option<&Inventory>, seed: u64) -> Scenario {
+    let unit = selected.failover_time_or_nominal();
     let scenario = Scenario {
         failover_time: Some(Span(unit).into()),
         duration: Span(unit * RUN_LENGTH).into(),
-        ..selected.scenario.clone()
+        ..selected.clone()
     };
     Scenario {
         failover_time: None,
@@ -162,10 +168,28 @@ impl Hunter<'_> {
     }
 
     fn scenario(&self, number: u64, seed: u64, load: Duration) -> Scenario {
+        let (place, executable, model) = (
+            self.place.as_ref(),
+            super::super::executable(),
+            self.arguments.crash_model,
+        );
+        // The other runs need a tracer only if they have drawn faults of disks or clocks.
+        let aims =
+            |scenario: &Scenario| !number.is_multiple_of(2) && scenario.has_crash_points(place, &executable);
+        let has_states = place.is_none();
+        let single = self
+            .selected
+            .scenario
+            .with_one_node()
+            .filter(|single| has_states && number % RUNS_PER_SINGLE_NODE == 1 && aims(single));
+
         let mut scenario = Scenario {
             duration: Span(load).into(),
-            ..draw(&self.selected, self.place.as_ref(), seed)
+            ..draw(single.as_ref().unwrap_or(&self.selected.scenario), place, seed)
         };
+        if model != Model::default() && scenario.has_crash_points(place, &executable) {
+            set_model(&mut scenario, model);
+        }
         if let Some(rate) = self
             .clock_rate
             .filter(|_| !number.is_multiple_of(RUNS_PER_REAL_CLOCK))
@@ -179,13 +203,26 @@ impl Hunter<'_> {
                 .of(&scenario)
                 .map(|time| Span(time).into());
         }
-        // The other runs need a tracer only if they have drawn faults of disks or clocks.
-        if !number.is_multiple_of(2)
-            && scenario.has_crash_points(self.place.as_ref(), &super::super::executable())
-        {
-            self.ledger()
-                .crash_points
-                .aim(&mut scenario, self.arguments.crash_model);
+        if aims(&scenario) {
+            let (points, is_single) = (&self.ledger().crash_points, scenario.cluster.nodes.value == 1);
+            points.aim(&mut scenario, model);
+            if single.is_some() {
+                scenario.episodes.truncate(EPISODES_OF_SINGLE_NODE);
+            }
+            // One of several nodes only has to start, which says less.
+            let time = Span(Duration::from_secs(
+                self.share_of_run().as_secs() * if is_single { 3 } else { 1 } / 2,
+            ));
+            scenario.crash_states =
+                (has_states && !points.lacks_states[usize::from(!is_single)]).then(|| {
+                    CrashStates {
+                        time,
+                        model,
+                        kept: None,
+                        tried: Some(points.tried_states.clone()),
+                    }
+                    .into()
+                });
         }
         scenario
     }

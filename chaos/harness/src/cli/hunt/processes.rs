@@ -113,8 +113,12 @@ impl Hunter<'_> {
         let supervise = async |steering: &Steering| {
             let is_late = || self.is_overdue() && phases.may_be_interrupted(planned.repeats);
             while !*self.stop.borrow() && !is_late() {
+                self.ledger().crash_points.share(&steering.cut_points);
                 let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
                 steering.last_episode.store(is_last, Ordering::Relaxed);
+                steering
+                    .is_out_of_time
+                    .store(self.time_left().is_zero(), Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };

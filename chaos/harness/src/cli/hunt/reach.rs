@@ -37,7 +37,7 @@ pub(super) fn situations(selected: &SelectedScenario, place: Option<&Inventory>)
         if seed > 0 && !SITUATIONS.iter().any(is_open) {
             break;
         }
-        let drawn = draw(selected, place, seed);
+        let drawn = draw(&selected.scenario, place, seed);
         effects.extend(drawn.steps().filter_map(|step| step.kind.contribution()));
         nodes = nodes.max(drawn.cluster.nodes.value);
     }

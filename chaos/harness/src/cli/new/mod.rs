@@ -12,7 +12,7 @@ use clap::builder::PossibleValuesParser;
 use edges::say;
 
 use super::{EXIT_FAILED, usage_error};
-use crate::scenario::{INCLUDED, Included, Scenario, UPGRADE};
+use crate::scenario::{INCLUDED, Included, ON_REQUEST, Scenario};
 use store::{ClientKind, Draft};
 
 #[derive(Debug, Args)]
@@ -52,7 +52,7 @@ fn parse_name(text: &str) -> Result<String, String> {
 }
 
 fn built_in_names() -> PossibleValuesParser {
-    PossibleValuesParser::new(INCLUDED.iter().chain([&UPGRADE]).map(|one| one.name))
+    PossibleValuesParser::new(INCLUDED.iter().chain(ON_REQUEST).map(|one| one.name))
 }
 
 pub(super) fn main(arguments: &NewArgs) -> ExitCode {
@@ -62,7 +62,8 @@ pub(super) fn main(arguments: &NewArgs) -> ExitCode {
     let Draft { files, build } = match (&arguments.name, &arguments.store, &arguments.store_from) {
         (Some(name), ..) => {
             let (from, file) = (&arguments.from, format!("{name}.yaml"));
-            let original = Included::find(from).unwrap_or(&UPGRADE);
+            let original = INCLUDED.iter().chain(ON_REQUEST).find(|one| one.name == from);
+            let original = original.expect("the command line takes only these names");
             let run = command("run", &file);
             let done = format!("wrote {file}, a copy of the built-in scenario {from}\nrun it with: {run}\n");
             return write_all(&[(file, renamed(original, name))], &done);
@@ -132,7 +133,7 @@ mod tests {
 
     #[test]
     fn only_the_name_changes() {
-        for original in INCLUDED.iter().chain([&UPGRADE]) {
+        for original in INCLUDED.iter().chain(ON_REQUEST) {
             for name in ["my-first", "007", "null"] {
                 let text = renamed(original, name);
                 let mut expected = original.load(None).unwrap();

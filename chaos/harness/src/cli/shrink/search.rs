@@ -79,7 +79,7 @@ struct Searched {
 
 /// Searches for the smallest scenario that fails like a recorded run, and writes it into a new directory with an example run.
 pub(in crate::cli) async fn shrink_run(
-    recorded: RecordedRun,
+    mut recorded: RecordedRun,
     symptom: &Symptom,
     folder: &Path,
     effort: Effort,
@@ -87,6 +87,12 @@ pub(in crate::cli) async fn shrink_run(
     interrupt: watch::Receiver<bool>,
 ) -> Result<Shrinking, Box<dyn Error>> {
     let folder = RunFolder::create(folder)?;
+    // They take longer than the rest of a run.
+    recorded
+        .scenario
+        .scenario
+        .crash_states
+        .take_if(|_| !symptom.is_of_crash_state());
     let (original, of) = (
         recorded.scenario.scenario.clone(),
         recorded.folder.path().to_owned(),

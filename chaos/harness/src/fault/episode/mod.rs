@@ -158,6 +158,11 @@ impl Step {
         }
     }
 
+    /// Makes the step wait for this operation on a file.
+    pub(crate) fn wait_for(&mut self, event: FileEvent) {
+        self.on = Some(Trigger::File(event).into());
+    }
+
     /// The step's `on` and its `until`.
     pub(crate) fn triggers(&self) -> impl Iterator<Item = &Spanned<Trigger>> {
         self.on.iter().chain(&self.until)

@@ -19,7 +19,11 @@ impl ChildNode {
 
     /// The errors and last lines that the node's last process has logged.
     pub(super) fn cause_in_log(&self) -> String {
-        Log::read(&self.node_spec.log, self.log_from).cause()
+        let cause = Log::read(&self.node_spec.log, self.log_from).cause();
+        match self.tracer.as_ref().and_then(|tracer| tracer.refusal()) {
+            Some(refusal) => format!("{cause} ({refusal})"),
+            None => cause,
+        }
     }
 
     pub(super) fn log_error(&self, source: io::Error) -> NodeError {

@@ -5,6 +5,7 @@ mod before_final_reads;
 mod by_hand;
 mod capacity;
 mod connections;
+mod crash_states;
 mod failover;
 mod first_write;
 mod load;
@@ -31,6 +32,7 @@ use stores::target::RangeOptions;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+pub(crate) use self::crash_states::outcome_of_kept_state;
 pub(super) use self::failover::check_measurable;
 pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
 pub(super) use self::first_write::try_one_write;
@@ -264,7 +266,9 @@ impl Driver<'_> {
         record
             .answers
             .extend(self.monitor.log().requests().calls().answers());
-        (record.events, record.observations) = self.recorder.finish()?;
+        (record.events, record.observations) = self.recorder.clone().finish()?;
+        self.try_crash_states(testbed, &final_read_input, &mut record)
+            .await?;
         Ok(record)
     }
 

@@ -127,7 +127,7 @@ impl Driver<'_> {
     }
 
     /// A slow store gets fewer final reads at a time, and one with gRPC more, unless others use it too.
-    fn read_pace(&self) -> ReadPace {
+    pub(super) fn read_pace(&self) -> ReadPace {
         let (scenario, target) = (self.run.scenario, &self.service.target);
         let mut nodes = self.service.nodes.iter();
         let has_grpc =

@@ -75,6 +75,11 @@ pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engi
         })];
     }
     let mut refusals = by_store(scenario);
+    refusals.extend(
+        place
+            .and(scenario.crash_states.as_ref())
+            .map(|_| Refusal::CrashStatesElsewhere),
+    );
     match (place, external) {
         (Some(place), Some(external)) => refusals.extend(by_external_cluster(scenario, place, &external)),
         (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
@@ -238,6 +243,14 @@ impl Scenario {
             {
                 add(&[capability], field, None, count.location());
             }
+        }
+        if let Some(states) = &self.crash_states {
+            add(
+                &[Capability::FileOperations, Capability::Restart],
+                "crash_states",
+                None,
+                states.location(),
+            );
         }
         if let Some(rate) = self.fast_clock().and(self.clock_rate) {
             add(&[Capability::Clocks], "clock_rate", None, rate.location());

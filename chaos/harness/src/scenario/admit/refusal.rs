@@ -45,6 +45,8 @@ pub(crate) enum Refusal {
     UrlWith(&'static str),
     /// The owner of the cluster at a URL has not agreed.
     NoConsent,
+    /// Crash states are tried only on this machine.
+    CrashStatesElsewhere,
     /// A command of a fault has this program, which is not installed.
     NoProgram(String),
     /// The programs of an upgrade are to be here.
@@ -184,6 +186,10 @@ impl Refusal {
             Refusal::NoConsent => (
                 "this writes to a running cluster, and all its users would feel the faults".to_owned(),
                 "if its owner agrees, add --allow-faults",
+            ),
+            Refusal::CrashStatesElsewhere => (
+                "`crash_states` needs the nodes on this machine".to_owned(),
+                "leave it out, or --on",
             ),
             Refusal::NoProgram(name) => (
                 format!("there is no program `{name}` for a command"),

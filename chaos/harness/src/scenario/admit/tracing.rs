@@ -58,10 +58,15 @@ impl Scenario {
             }),
             ..Watch::default()
         });
+        let states = self.crash_states.as_ref().map(|states| Watch {
+            crash_states: states.kept.is_none().then_some(states.model),
+            ..watch_files(&[])
+        });
         let all = kinds
             .map(|kind| kind.node_effects().watch)
             .chain(events)
-            .chain(fast);
+            .chain(fast)
+            .chain(states);
         all.filter(|watch| !watch.clocks || self.is_traced_for(Capability::Clocks))
             .fold(Watch::default(), Watch::and)
     }

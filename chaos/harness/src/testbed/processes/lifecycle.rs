@@ -176,9 +176,9 @@ impl Processes {
         self.damaged.clear();
         self.links.clear();
         self.check_for_crashes();
-        let nodes = self.cluster.nodes().iter();
-        let down = nodes.filter(|node| node.pid().is_none() && !self.is_held && !self.cluster.is_at_url());
-        self.errors.down_at_end = down.map(|node| node.name().to_owned()).collect();
+        if !self.traced.has_ended_nodes {
+            self.note_down_nodes();
+        }
         if self.is_held {
             self.cluster.kill_all().await;
         }
@@ -197,5 +197,11 @@ impl Processes {
             self.errors.tool_errors.push(what);
         }
         self.errors
+    }
+
+    pub(super) fn note_down_nodes(&mut self) {
+        let nodes = self.cluster.nodes().iter();
+        let down = nodes.filter(|node| node.pid().is_none() && !self.is_held && !self.cluster.is_at_url());
+        self.errors.down_at_end = down.map(|node| node.name().to_owned()).collect();
     }
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use nix::unistd::{Whence, lseek};
 
+use crate::engine::crash::{Inode, PAGE_BYTES};
 use crate::engine::thread::Thread;
 
 /// The data directory of the node. It may also be a single file.
@@ -17,6 +18,8 @@ pub(super) struct DataDirectory {
     pub(super) real: PathBuf,
     /// The path that the node was given. In the node's mount namespace, that may be a mount instead of a symbolic link.
     given: PathBuf,
+    /// The files that take the standard output and error of the node.
+    pub(super) outputs: Vec<Inode>,
 }
 
 /// A file or directory that exists.
@@ -46,7 +49,7 @@ impl Target {
         hole.map_or(self.about.len(), i64::cast_unsigned)
     }
 
-    pub(super) fn is_data_file(&self) -> bool {
+    pub(in crate::engine) fn is_data_file(&self) -> bool {
         self.name.is_relative() && self.about.is_file()
     }
 }
@@ -60,6 +63,7 @@ impl DataDirectory {
         Ok(DataDirectory {
             real,
             given: given.to_owned(),
+            outputs: Vec::new(),
         })
     }
 
@@ -97,8 +101,8 @@ impl DataDirectory {
     }
 
     /// The name of what the path at `address` leads to.
-    pub(super) fn followed(&self, thread: Thread, address: u64) -> io::Result<PathBuf> {
-        Ok(self.name(&resolved(&reachable(thread, libc::AT_FDCWD, address)?)?))
+    pub(super) fn followed(&self, thread: Thread, directory: u64, address: u64) -> io::Result<PathBuf> {
+        Ok(self.name(&resolved(&reachable(thread, directory as i32, address)?)?))
     }
 
     /// What has this name. A symbolic link is not followed.
@@ -111,14 +115,30 @@ impl DataDirectory {
         })
     }
 
-    /// The file that is mapped at these addresses, if it is a single one that still has its name.
-    pub(super) fn mapping(&self, thread: Thread, addresses: Range<u64>) -> Option<Target> {
-        let maps = fs::read_to_string(thread.proc("maps")).ok()?;
-        let covers = |line: &&str| {
-            mapped_range(line).is_some_and(|all| all.start <= addresses.start && addresses.end <= all.end)
+    /// The files that have names and are shared at these addresses, each with its bytes there.
+    pub(super) fn mappings(&self, thread: Thread, addresses: &Range<u64>) -> Vec<(Target, Range<u64>)> {
+        let maps = fs::read(thread.proc("maps")).unwrap_or_default();
+        let mapping = |line: &str| {
+            let (all, mut fields) = (mapped_range(line)?, line.split(' ').skip(1));
+            let (start, end) = (
+                all.start.max(addresses.start),
+                all.end
+                    .min(addresses.end.div_ceil(PAGE_BYTES).saturating_mul(PAGE_BYTES)),
+            );
+            fields
+                .next()
+                .filter(|permissions| start < end && permissions.ends_with('s'))?;
+            let offset = u64::from_str_radix(fields.next()?, 16).ok()?;
+            let target = self.existing(&self.name(line[line.find('/')?..].as_ref()))?;
+            target
+                .about
+                .is_file()
+                .then(|| (target, offset + (start - all.start)..offset + (end - all.start)))
         };
-        let line = maps.lines().find(covers)?;
-        self.existing(&self.name(line[line.find('/')?..].as_ref()))
+        String::from_utf8_lossy(&maps)
+            .lines()
+            .filter_map(mapping)
+            .collect()
     }
 }
 

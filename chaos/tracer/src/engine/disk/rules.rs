@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use wildmatch::WildMatch;
 
 use super::calls::FileCall;
-use crate::{Action, Hits, Moment, Rule, RuleId};
+use crate::{Action, CrashPoint, Hits, Moment, Operation, Rule, RuleId};
 
 /// See [`Action::Break`].
 const UNNOTICED_MAX: Duration = Duration::from_secs(2);
@@ -23,6 +23,9 @@ struct ActiveRule {
     has_ended: bool,
     /// When the first hit was, until it is reported.
     unnoticed_since: Option<Instant>,
+    since: Instant,
+    /// For a breakpoint at first sight: how often each operation on each pair of names has passed.
+    passed: BTreeMap<(Operation, [String; 2]), u64>,
 }
 
 impl ActiveRule {
@@ -44,6 +47,31 @@ impl ActiveRule {
             && call.operation().is_some_and(|(operation, names)| {
                 self.rule.operations.contains(&operation) && names.iter().any(is_meant)
             })
+    }
+
+    /// The point at which a breakpoint holds a call on a kind of file, if it does. Without a kind, no power cut concerns the call.
+    fn point(&self, call: &FileCall, kind: Option<&str>) -> Option<(Moment, Option<CrashPoint>)> {
+        let (Action::Break(moment), true) = (self.rule.action, self.matches(call)) else {
+            return None;
+        };
+        let Some(sight) = &self.rule.first_sight else {
+            return Some((moment, None));
+        };
+        let ((operation, _), files) = (call.operation()?, kind?);
+        // Most is at risk before a sync, and after anything else. Only a rename is worth both sides.
+        let sides = match operation {
+            Operation::Sync => &[Moment::Before][..],
+            Operation::Rename => &[Moment::After, Moment::Before],
+            _ => &[Moment::After],
+        };
+        let mut points = sides.iter().map(|&moment| CrashPoint {
+            operation,
+            files: files.to_owned(),
+            moment,
+        });
+        let point =
+            points.find(|point| !sight.known.contains(point) || self.since.elapsed() >= sight.patience)?;
+        Some((point.moment, Some(point)))
     }
 
     /// Counts a matching call. Returns false if it is to be skipped.
@@ -74,6 +102,8 @@ impl Rules {
                 hits: Hits::default(),
                 has_ended: false,
                 unnoticed_since: None,
+                since: Instant::now(),
+                passed: BTreeMap::new(),
             },
         );
     }
@@ -124,15 +154,45 @@ impl Rules {
         })
     }
 
-    pub(super) fn reach(&mut self, moment: Moment, call: &FileCall) {
-        self.hit(call, |action| action == Action::Break(moment))
-            .for_each(drop);
+    /// A call on a kind of file is about to be made, or has succeeded.
+    pub(super) fn reach(&mut self, moment: Moment, call: &FileCall, kind: Option<&str>) {
+        for active in self.0.values_mut() {
+            let Some((_, point)) = active.point(call, kind).filter(|(side, _)| *side == moment) else {
+                continue;
+            };
+            if active.count(call) {
+                active.hits.point = point.map(|point| {
+                    let files = WildMatch::new(&point.files);
+                    let passed = active.passed.iter().filter(|((operation, names), _)| {
+                        *operation == point.operation && names.iter().any(|name| files.matches(name))
+                    });
+                    let skip = passed.map(|(_, count)| count).sum();
+                    (point, skip)
+                });
+            }
+        }
     }
 
-    pub(super) fn may_break_after(&self, call: &FileCall) -> bool {
-        self.0
-            .values()
-            .any(|active| active.rule.action == Action::Break(Moment::After) && active.matches(call))
+    /// A call goes to the kernel. Returns whether a breakpoint may hold it afterwards.
+    pub(super) fn pass(&mut self, call: &FileCall, kind: Option<&str>) -> bool {
+        let mut may_break = false;
+        for active in self.0.values_mut() {
+            if active
+                .point(call, kind)
+                .is_some_and(|(side, _)| side == Moment::After)
+            {
+                may_break = true;
+            } else if let Some((operation, names)) = call
+                .operation()
+                .filter(|_| active.rule.first_sight.is_some() && active.matches(call))
+            {
+                *active
+                    .passed
+                    .entry((operation, names.map(|name| name.display().to_string())))
+                    .or_default() += 1;
+            }
+        }
+        may_break
     }
 
     pub(super) fn is_at_breakpoint(&self) -> bool {

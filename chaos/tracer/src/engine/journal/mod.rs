@@ -1,97 +1,104 @@
 //! What a node has changed, and its disk does not have yet.
 //!
 //! The real files always hold what the node sees. The journal has what is needed to go back: the [`content`] that writes have replaced,
-//! and the [`changes`] of names and lengths. It keeps enough for either [`Model`], so each power cut can choose.
+//! and the changes of [`names`]. It keeps enough for either [`Model`], so each power cut can choose.
 //!
-//! A kernel may write anything back at any time. So whatever the journal cannot follow becomes durable, which accuses no store.
+//! A call makes durable what its man page says, and only if it succeeds. A kernel may write anything back at any time, so whatever the
+//! journal cannot follow becomes durable, which accuses no store. But it is [`unseen`], which keeps a store from passing.
 
-mod changes;
 mod content;
+mod names;
+mod unseen;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata, Permissions};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use server::faults::Loss;
 
-use super::disk::{Target, kind_of};
-use crate::Model;
-use changes::{Change, Changes, Naming, Resize};
-use content::{Access, Content};
+use super::crash::{Inode, Sequence, State, Strategy, Tree, Unsynced, inode};
+use super::disk::{Sync, Target, WHOLE_FILE};
+use crate::{Loss, Model};
+pub(super) use content::data_ranges;
+use content::{Access, Content, Resizing};
+pub(super) use names::NameChange;
+use names::Names;
+use unseen::Unseen;
 
-pub(super) const PAGE_BYTES: u64 = 4096;
 /// Linux writes a file back when it has been dirty for this long (`vm.dirty_expire_centisecs`).
 const WRITEBACK_AGE: Duration = Duration::from_secs(30);
-/// The most old data that is kept for one file, and for all truncations together.
-const SAVED_BYTES_MAX: u64 = 64 << 20;
-/// The most dirty files, and the most changes. Each needs a descriptor.
-const ENTRIES_MAX: usize = 1500;
-const UNSEEN_MAX: usize = 8;
-
-/// A device and the number of an inode.
-type Inode = (u64, u64);
-
-fn inode(about: &Metadata) -> Inode {
-    (about.dev(), about.ino())
-}
+/// ext4 commits its journal at least this often.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
+/// The most dirty files. Each needs a descriptor, and a kernel may write them at any time.
+const FILES_MAX: usize = 1500;
+/// The point of a change that no sync ends.
+const LASTING: Sequence = Sequence::MAX;
 
 fn inode_at(path: &Path) -> Option<Inode> {
     fs::symlink_metadata(path).ok().as_ref().map(inode)
 }
 
-/// Opens a file again for writing, even if it is read-only or has no name. While the node runs, that would keep it from executing the file.
-fn writable(file: &File) -> io::Result<File> {
-    let permissions = file.metadata()?.permissions();
-    let open = || {
-        File::options()
-            .write(true)
-            .open(format!("/proc/self/fd/{}", file.as_raw_fd()))
-    };
-    open().or_else(|_| {
-        file.set_permissions(Permissions::from_mode(0o600))?;
-        let opened = open();
-        file.set_permissions(permissions).and(opened)
-    })
-}
-
-fn unseen_writes(name: &Path, why: &str) -> String {
-    format!("writes to {} ({why})", kind_of(&name.to_string_lossy()))
-}
-
 pub(super) struct Journal {
     root: PathBuf,
+    /// A directory for the files that have lost their names.
+    links: PathBuf,
     /// The data directory that the entries refer to. While it is open, no other one gets its inode.
     directory: Option<File>,
+    now: Sequence,
+    /// The point of each second that has passed lately.
+    seconds: VecDeque<(Instant, Sequence)>,
     files: BTreeMap<Inode, Content>,
-    changes: Changes,
+    names: Names,
+    /// ext4 has committed the changes of names and lengths before this point.
+    committed: Sequence,
+    /// All before this point is older than the interval of commits.
+    aged: Sequence,
+    /// When the cache of the device was last flushed.
+    flushed: Sequence,
     /// The change that the kernel is making.
     pending: Option<Pending>,
-    unseen: BTreeSet<String>,
+    pub(super) unseen: Unseen,
 }
 
 enum Pending {
-    Naming(Box<Naming>),
+    Naming(Box<names::Pending>),
     /// The flag says whether the file is opened with `O_TRUNC`.
-    Resize(Inode, bool),
+    Resize(Inode, Resizing, bool),
 }
 
 impl Journal {
-    pub(super) fn new(root: PathBuf) -> Journal {
+    pub(super) fn new(root: PathBuf, links: PathBuf) -> Journal {
         Journal {
             root,
+            links,
             directory: None,
+            now: 0,
+            seconds: VecDeque::new(),
             files: BTreeMap::new(),
-            changes: Changes::default(),
+            names: Names::default(),
+            committed: 0,
+            aged: 0,
+            flushed: 0,
             pending: None,
-            unseen: BTreeSet::new(),
+            unseen: Unseen::new(),
         }
+    }
+
+    /// The point of a new event. The one before it is free for what is noticed on that occasion.
+    fn next(&mut self) -> Sequence {
+        self.now += 2;
+        self.now
+    }
+
+    /// The files are on the disk as they are, and no process of the node is left.
+    pub(super) fn forget(&mut self) {
+        (self.files, self.names, self.directory) = (BTreeMap::new(), Names::default(), None);
+        self.unseen.forget();
     }
 
     /// Forgets everything if the data was replaced while the node was down, as by a backup.
@@ -100,8 +107,8 @@ impl Journal {
             .directory
             .as_ref()
             .and_then(|directory| directory.metadata().ok());
-        if known.as_ref().map(inode) != inode_at(&self.root) {
-            *self = Journal::new(self.root.clone());
+        if known.is_some_and(|known| Some(inode(&known)) != inode_at(&self.root)) {
+            self.forget();
         }
         self.inherit_failed_syncs();
     }
@@ -111,22 +118,35 @@ impl Journal {
         self.files.values_mut().for_each(Content::note_start);
     }
 
+    /// What a power cut would keep now, although it may not be durable.
     pub(super) fn unseen(&self) -> BTreeSet<String> {
         let files = self.files.values().filter_map(|content| match content.access {
-            Access::Unseen(why) => Some(unseen_writes(&content.name, why)),
-            Access::Calls | Access::Mapped => None,
+            Access::Unseen(why) if content.has_name() => {
+                self.unseen.describe("writes to", &content.name, why)
+            }
+            _ => None,
         });
-        files.chain(self.unseen.iter().cloned()).collect()
+        unseen::abridged(files.chain(self.unseen.current()).collect())
     }
 
-    pub(super) fn note_unseen(&mut self, what: String) {
-        let has_room = self.unseen.len() < UNSEEN_MAX || self.unseen.contains(&what);
+    pub(super) fn written_outside(&self) -> BTreeSet<String> {
+        self.unseen.outside()
+    }
+
+    /// Makes everything durable, because earlier changes cannot be undone past one that is unseen. There is nothing to say of a file without data, and nothing to do.
+    pub(super) fn give_up(&mut self, what: Option<String>) {
+        let at = self.next();
+        if what.is_some() {
+            self.flush(at);
+        }
+        self.unseen.add(None, what, at);
+    }
+
+    /// A file outside of the data directory is written.
+    pub(super) fn write_outside(&mut self, target: &Target, is_synchronous: bool) {
+        let at = Some(self.next()).filter(|_| !is_synchronous);
         self.unseen
-            .insert(if has_room { what } else { "yet more".to_owned() });
-    }
-
-    fn note_unseen_file(&mut self, name: &Path, why: &str) {
-        self.note_unseen(unseen_writes(name, why));
+            .add_outside("writes to", &target.name, inode(&target.about), at);
     }
 
     fn open_directory(&mut self) {
@@ -136,77 +156,121 @@ impl Journal {
     }
 
     /// Changes the entry of a file, and makes one if there is none. After an error, the file is durable as it is.
-    fn update(&mut self, target: &Target, change: impl FnOnce(&mut Content) -> io::Result<()>) {
+    fn update<T>(
+        &mut self,
+        target: &Target,
+        change: impl FnOnce(&mut Content, Sequence) -> io::Result<T>,
+    ) -> Option<T> {
         self.open_directory();
-        let key = inode(&target.about);
+        let (key, at) = (inode(&target.about), self.next());
         let known = self.files.remove(&key);
-        if self.files.len() >= ENTRIES_MAX {
-            self.flush_files(|_| true);
+        if self.files.len() >= FILES_MAX {
+            self.flush_files(at, |_| true);
         }
         let content = known.map_or_else(|| Content::open(target), Ok);
-        match content.and_then(|mut content| change(&mut content).map(|()| content)) {
-            Ok(content) => drop(self.files.insert(key, content)),
+        match content.and_then(|mut content| Ok((change(&mut content, at)?, content))) {
+            Ok((result, content)) => {
+                self.files.insert(key, content);
+                return Some(result);
+            }
             // The thread was killed, so its call has no effect.
             Err(_) if !target.path.exists() => {}
-            Err(error) => self.note_unseen_file(&target.name, &error.to_string()),
+            Err(error) => self.unseen.add(
+                None,
+                self.unseen
+                    .describe("writes to", &target.name, &error.to_string()),
+                at,
+            ),
+        }
+        None
+    }
+
+    fn observe(content: &mut Content, bytes: &Range<u64>, at: Sequence) {
+        if content.observe(bytes, at).is_err() {
+            content.lose_sight("mapped into memory, and not readable");
         }
     }
 
-    fn flush_files(&mut self, is_due: impl Fn(&Content) -> bool) {
-        self.files
-            .retain(|_, content| !is_due(content) || content.flush().is_ok() && content.outlasts_sync());
+    fn flush_files(&mut self, before: Sequence, is_due: impl Fn(&Content) -> bool) {
+        self.files.retain(|_, content| {
+            if is_due(content) {
+                Journal::observe(content, &WHOLE_FILE, before - 1);
+                content.sync(&WHOLE_FILE, before);
+            }
+            content.is_needed()
+        });
     }
 
-    pub(super) fn before_write(&mut self, target: &Target, bytes: Range<u64>, is_direct: bool) {
-        self.update(target, |content| content.before_write(bytes, is_direct));
+    fn flush(&mut self, before: Sequence) {
+        self.names.sync_all(before);
+        self.flush_files(before, |_| true);
+    }
+
+    pub(super) fn before_write(&mut self, target: &Target, bytes: &Range<u64>, is_direct: bool) {
+        self.update(target, |content, at| content.before_write(bytes, is_direct, at));
     }
 
     pub(super) fn before_mapping(&mut self, target: &Target) {
-        self.update(target, Content::before_mapping);
-    }
-
-    /// Such a write may be durable at any later moment, so its file is kept whole from now on.
-    pub(super) fn before_asynchronous_write(&mut self, target: &Target) {
-        if target.about.is_file() {
-            self.update(target, |content| content.lose_sight("asynchronous I/O"));
+        if target.name.is_relative() {
+            self.update(target, |content, _| content.before_mapping());
+        } else {
+            self.unseen
+                .add_outside("stores into", &target.name, inode(&target.about), Some(LASTING));
         }
-        self.sync(target);
     }
 
-    pub(super) fn before_resize(&mut self, target: &Target, len: u64, is_rewrite: bool) {
-        let key = inode(&target.about);
-        if len == target.about.len() {
-            return;
+    /// Before the length of a file changes, or the bytes that are `cleared` are removed, zeroed or moved.
+    pub(super) fn before_resize(&mut self, target: &Target, cleared: Range<u64>, is_rewrite: bool) {
+        match self.update(target, |content, at| content.before_resize(cleared, at)) {
+            Some(Some(resizing)) => {
+                self.pending = Some(Pending::Resize(inode(&target.about), resizing, is_rewrite))
+            }
+            Some(None) => self.give_up(self.unseen.describe(
+                "a resize of",
+                &target.name,
+                "it removes more than 64 MiB of data",
+            )),
+            None => {}
         }
-        self.update(target, |content| content.before_resize(len));
-        let is_seen = self
-            .files
-            .get(&key)
-            .is_some_and(|content| !matches!(content.access, Access::Unseen(_)));
-        match is_seen.then(|| Resize::before(target, len)).flatten() {
-            Some(resize) => self.changes.push(Change::Resize(resize)),
-            None => self.changes.keep_length_of(key),
+    }
+
+    /// The kernel begins to write the data of a file, or has `reserved` space up to some byte within it. Neither promises anything.
+    pub(super) fn before_write_out(&mut self, target: &Target, reserved: Option<u64>) {
+        let at = self.next();
+        if let Some(content) = self.files.get_mut(&inode(&target.about)) {
+            match reserved {
+                Some(end) => content.reserve(end, at),
+                None => content.write_out(false, at),
+            }
         }
-        self.pending = Some(Pending::Resize(key, is_rewrite));
     }
 
-    /// Zeroed and moved ranges are durable at once.
-    pub(super) fn before_punch(&mut self, target: &Target) {
-        self.update(target, |content| content.before_resize(0));
-        self.changes.keep_length_of(inode(&target.about));
-        self.pending = Some(Pending::Resize(inode(&target.about), false));
-    }
-
-    /// Before the name `to` is created or removed, or is given to the file `from`.
-    pub(super) fn before_naming(&mut self, from: Option<&Path>, to: &Path) {
+    pub(super) fn before_naming(&mut self, change: &NameChange) {
         self.open_directory();
-        let is_inside = |name: &Path| name.is_relative() && name != Path::new(".");
-        let naming = (is_inside(to) && from.is_none_or(is_inside))
-            .then(|| Naming::before(from.map(|from| self.root.join(from)), self.root.join(to)));
-        match naming {
-            Some(Ok(naming)) => self.pending = Some(Pending::Naming(Box::new(naming))),
-            // Earlier changes cannot be undone past one that is not in the list.
-            _ => self.changes = Changes::default(),
+        let (at, names) = (self.next(), || change.from.iter().chain([&change.to]));
+        if names().all(|name| name.is_absolute()) {
+            let directory = change.to.parent().and_then(inode_at).unwrap_or_default();
+            return self
+                .unseen
+                .rename_outside(change, directory, inode_at(&change.to), at);
+        }
+        if names().any(|name| name.is_absolute() || name == Path::new(".")) {
+            let what = self.unseen.describe(
+                "a change of the name",
+                &change.to,
+                "it crosses the border of the data directory",
+            );
+            // A node may create its data directory.
+            return self.give_up(what.filter(|_| !change.is_new));
+        }
+        match names::Pending::new(change, &self.root, &self.links, at) {
+            Ok(pending) => self.pending = Some(Pending::Naming(Box::new(pending))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => self.give_up(self.unseen.describe(
+                "a change of the name",
+                &change.to,
+                &error.to_string(),
+            )),
         }
     }
 
@@ -215,76 +279,121 @@ impl Journal {
         self.pending.is_some()
     }
 
-    /// The call has returned, or its thread was killed. In either case, the files tell what it has done.
-    pub(super) fn after_change(&mut self) {
+    /// The call has returned, or its thread was killed.
+    pub(super) fn after_change(&mut self, has_failed: bool) {
         match self.pending.take() {
-            Some(Pending::Naming(naming)) if naming.has_happened() => {
-                if let Some(replacement) = naming.replacement() {
-                    self.write_out(&replacement);
+            Some(Pending::Naming(pending)) => {
+                let name = pending.to.clone();
+                let Some(recorded) = pending.finish() else { return };
+                let naming = &recorded.naming;
+                if let Some(content) = naming.subject.and_then(|subject| self.files.get_mut(&subject)) {
+                    content.name = name;
+                    // ext4 begins to write a file that replaces another one (`auto_da_alloc`), but no commit waits for that.
+                    if naming.previous.is_some() {
+                        content.write_out(true, naming.at);
+                    }
                 }
-                self.changes.push(Change::Naming(naming));
+                self.committed = self.committed.max(self.names.push(recorded));
             }
-            Some(Pending::Resize(key, is_rewrite)) => {
-                let content = self.files.get_mut(&key);
-                if content.is_some_and(|content| content.after_resize(is_rewrite).is_err()) {
-                    self.files.remove(&key);
+            Some(Pending::Resize(key, resizing, is_rewrite)) if !has_failed => {
+                let Some(content) = self.files.get_mut(&key) else {
+                    return;
+                };
+                content.is_rewritten |= is_rewrite;
+                if content.after_resize(resizing).is_err() {
+                    content.lose_sight("not readable");
                 }
             }
             _ => {}
         }
     }
 
-    /// ext4 begins to write the data of this file.
-    fn write_out(&mut self, about: &Metadata) {
-        if let Some(content) = self.files.get_mut(&inode(about)) {
-            content.write_out(about.len());
-        }
-    }
-
     pub(super) fn unsynced_bytes(&self, target: &Target) -> u64 {
         self.files
             .get(&inode(&target.about))
-            .map_or(0, |content| content.written_bytes)
+            .map_or(0, Content::unsynced_bytes)
     }
 
-    fn sync_metadata(&mut self, key: Inode) {
-        self.changes.synced(key);
-        self.files.values_mut().for_each(Content::flush_device);
-    }
-
-    /// The end of a synchronous write of these bytes.
-    pub(super) fn sync_range(&mut self, target: &Target, bytes: Range<u64>) {
-        self.sync_metadata(inode(&target.about));
-        self.update(target, |content| content.flush_range(bytes));
-    }
-
-    pub(super) fn sync(&mut self, target: &Target) {
-        let key = inode(&target.about);
-        self.sync_metadata(key);
-        if self
+    /// Notes which of the files that were opened with `O_TRUNC` are closed by now.
+    pub(super) fn note_closed(&mut self, is_open: impl Fn(Inode) -> bool) {
+        let at = self.next();
+        for (_, content) in self
             .files
-            .get_mut(&key)
-            .is_some_and(|content| content.flush().is_err() || !content.outlasts_sync())
+            .iter_mut()
+            .filter(|(key, content)| content.is_rewritten && !is_open(**key))
         {
+            content.is_rewritten = false;
+            content.write_out(true, at);
+        }
+    }
+
+    /// Notes which of the mapped files are so no longer, since each sync of one has to compare all its data.
+    pub(super) fn note_unmapped(&mut self, is_mapped: impl Fn(Inode) -> bool) {
+        let (at, is_changing) = (self.next(), self.is_changing());
+        for (key, content) in self
+            .files
+            .iter_mut()
+            .filter(|(_, content)| !is_changing && matches!(content.access, Access::Mapped(_)))
+        {
+            content.note_mapping(is_mapped(*key), at);
+        }
+    }
+
+    /// The point at which a sync begins: of some files, or of all. It covers the changes before that.
+    pub(super) fn before_sync(&mut self, syncs: Option<&[Sync]>) -> Sequence {
+        let at = self.next();
+        for (key, content) in &mut self.files {
+            match syncs {
+                Some(syncs) => syncs
+                    .iter()
+                    .filter(|sync| inode(&sync.target.about) == *key)
+                    .for_each(|sync| Journal::observe(content, &sync.bytes, at - 1)),
+                None => Journal::observe(content, &WHOLE_FILE, at - 1),
+            }
+        }
+        at
+    }
+
+    /// A sync that began `at` some point has succeeded.
+    pub(super) fn after_sync(
+        &mut self,
+        Sync {
+            target,
+            bytes,
+            is_data_only,
+        }: &Sync,
+        at: Sequence,
+    ) {
+        let key = inode(&target.about);
+        self.flushed = self.flushed.max(at);
+        self.unseen.sync(Some(key), at);
+        if !target.is_data_file() {
+            // ext4 commits for each sync of a directory. Of a file elsewhere, the journal does not know that it has not.
+            self.committed = self.committed.max(at);
+            return self.names.sync(key, at);
+        }
+        let content = self.files.get_mut(&key);
+        let metadata = content
+            .as_ref()
+            .and_then(|content| content.last_metadata(bytes, at));
+        let metadata = metadata.max(self.names.last_of(key, *is_data_only, at));
+        self.committed = self.committed.max(metadata.map_or(0, |last| last + 1));
+        if content.is_some_and(|content| {
+            content.sync(bytes, at);
+            !content.is_needed()
+        }) {
             self.files.remove(&key);
         }
-        let is_output = ["fd/1", "fd/2"]
-            .iter()
-            .any(|stream| target.path.ends_with(stream));
-        if target.name.is_absolute() && target.about.is_file() && !is_output {
-            // Without the random suffix of a temporary file.
-            let name = target.name.file_name().unwrap_or_default().to_string_lossy();
-            let stem = name.split_inclusive('.').take(2).collect::<String>();
-            self.note_unseen_file(
-                stem.trim_end_matches('.').as_ref(),
-                "outside of the data directory",
-            );
-        }
     }
 
-    pub(super) fn sync_all(&mut self) {
-        self.flush_files(|_| true);
-        self.changes = Changes::default();
+    /// A sync of everything that began `at` some point has succeeded.
+    pub(super) fn after_sync_all(&mut self, at: Sequence) {
+        self.names.sync_all(at);
+        self.unseen.sync(None, at);
+        self.files
+            .values_mut()
+            .for_each(|content| content.sync(&WHOLE_FILE, at));
+        self.files.retain(|_, content| content.is_needed());
     }
 
     /// Returns the number of bytes that now count as clean, although the disk lacks them.
@@ -308,27 +417,88 @@ impl Journal {
     }
 
     pub(super) fn evict(&mut self) -> io::Result<()> {
-        self.files
-            .values_mut()
-            .try_for_each(|content| content.evict().map(drop))
+        self.files.values_mut().try_for_each(Content::evict)
     }
 
-    /// Makes durable what a kernel would have written by now.
+    /// Makes durable what a kernel would have written by now. It is called about once a second.
     pub(super) fn write_back(&mut self) {
-        self.flush_files(|content| content.since.elapsed() >= WRITEBACK_AGE);
-        self.changes.expire(WRITEBACK_AGE);
+        if self.is_changing() {
+            return;
+        }
+        let at = self.next();
+        self.seconds.push_back((Instant::now(), at));
+        let before = |age| {
+            self.seconds
+                .iter()
+                .rfind(|(time, _)| time.elapsed() >= age)
+                .map_or(0, |(_, at)| *at)
+        };
+        let (committed, written) = (before(COMMIT_INTERVAL), before(WRITEBACK_AGE));
+        (self.committed, self.aged) = (self.committed.max(committed), committed);
+        self.seconds.retain(|(_, at)| *at > written);
+        self.names.sync_all(written);
+        self.unseen.sync(None, written);
+        self.flush_files(at, |content| content.since.elapsed() >= WRITEBACK_AGE);
     }
 
-    /// No process of the node may be left.
-    pub(super) fn cut_power(&mut self, model: Model, torn: Option<u64>) -> io::Result<Loss> {
-        let (mut rng, mut loss) = (torn.map(ChaCha8Rng::seed_from_u64), Loss::default());
-        let mut files: Vec<Content> = std::mem::take(&mut self.files).into_values().collect();
+    /// The name of a file that is mapped for writing, if there is one.
+    pub(super) fn mapped_file(&self) -> Option<&Path> {
+        self.files
+            .values()
+            .filter(|content| matches!(content.access, Access::Mapped(_)))
+            .map(|content| content.name.as_path())
+            .min()
+    }
+
+    /// The files that may change without a new time of change.
+    pub(super) fn volatile(&self) -> BTreeSet<Inode> {
+        self.files.keys().copied().collect()
+    }
+
+    pub(super) fn removed_files(&self) -> impl Iterator<Item = &File> {
+        self.names.removed_files()
+    }
+
+    pub(super) fn unsynced(&mut self) -> io::Result<Unsynced> {
+        self.before_sync(None);
+        let files = self
+            .files
+            .values()
+            .filter_map(|content| content.history(self.flushed, self.aged).transpose());
+        let mut files = files.collect::<io::Result<Vec<_>>>()?;
         // The numbers of inodes differ from run to run.
         files.sort_by(|one, other| one.name.cmp(&other.name));
-        for content in files {
-            content.cut_power(model, rng.as_mut(), &mut loss)?;
-        }
-        std::mem::take(&mut self.changes).cut_power(model, rng.as_mut(), &mut loss)?;
-        Ok(loss)
+        Ok(Unsynced {
+            files,
+            namings: self.names.namings(),
+            committed: self.committed,
+        })
+    }
+
+    /// Undoes what is not durable. No process of the node may be left. Returns the loss, and what was unseen.
+    pub(super) fn cut_power(
+        &mut self,
+        model: Model,
+        torn: Option<u64>,
+    ) -> io::Result<(Loss, BTreeSet<String>)> {
+        let unsynced = self.unsynced()?;
+        let state = unsynced.state(
+            model,
+            &mut torn
+                .map_or(Strategy::ALL_LOST, Strategy::Torn)
+                .choices(&unsynced, model),
+        );
+        let unseen = self.unseen();
+        self.undo(&state).map(|()| (state.loss, unseen))
+    }
+
+    pub(super) fn undo(&mut self, state: &State) -> io::Result<()> {
+        let files = self
+            .files
+            .iter()
+            .map(|(key, content)| (*key, Rc::clone(&content.file)));
+        let applied = Tree(self.names.handles().chain(files).collect()).apply(state);
+        self.forget();
+        applied
     }
 }

@@ -38,6 +38,9 @@ pub struct HuntCounts {
     /// The operations on files that the store has made. Empty if its nodes were not traced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub crash_points: Vec<CrashPointCount>,
+    /// The number of crash states on which a node was started.
+    #[serde(default)]
+    pub crash_states: u64,
     /// The combinations of fault, role, size and fault in force, in the runs that reached a verdict about the store.
     #[serde(default, skip_serializing_if = "Cells::is_empty")]
     pub cells: Cells,
@@ -90,13 +93,13 @@ pub struct SituationCount {
 }
 
 /// How often the power was cut at an operation on a kind of file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CrashPointCount {
     /// The operation, such as `rename`.
     pub operation: String,
     /// A pattern for the paths of the files, below the data directory.
     pub files: String,
-    /// The number of episodes that have waited for the operation.
+    /// The number of cuts. Earlier releases also counted the episodes that waited for the operation in vain.
     pub tries: u64,
     /// The number of power cuts just before it.
     pub before: u64,
@@ -105,7 +108,7 @@ pub struct CrashPointCount {
     /// The number of nodes and runs that have made the operation.
     #[serde(default)]
     pub sightings: u64,
-    /// Whether a node has made the operation at another time than its restart.
+    /// Set only by earlier releases: whether a node has made the operation at another time than its restart.
     #[serde(default)]
     pub is_seen_under_load: bool,
 }
@@ -122,6 +125,7 @@ impl HuntCounts {
             resumed,
             situations,
             crash_points,
+            crash_states,
             cells,
             exclusions,
             proven_faults,
@@ -139,6 +143,7 @@ impl HuntCounts {
             raise(self.outcomes.entry(*outcome).or_default(), *runs);
         }
         raise(&mut self.episodes, *episodes);
+        raise(&mut self.crash_states, *crash_states);
         raise(&mut self.acknowledged, *acknowledged);
         raise(&mut self.resumed, *resumed);
         let times = self.failover_times.into_iter().chain(*failover_times);

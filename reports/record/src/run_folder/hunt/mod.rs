@@ -186,6 +186,8 @@ pub enum Reproduction {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotShrunk {
+    /// The find is a crash state, which its run has kept.
+    CrashState,
     /// An earlier release wrote the record, without the reason.
     #[default]
     Unrecorded,

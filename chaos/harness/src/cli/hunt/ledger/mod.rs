@@ -230,7 +230,11 @@ impl Ledger {
         is_example
             || has_new_proof
             || run.confirmation == Confirmation::Missing
-            || self.find_of(run).is_some_and(is_new)
+            || self
+                .find_of(run)
+                .into_iter()
+                .chain(run.finds_of_states())
+                .any(is_new)
     }
 
     pub(super) fn add(&mut self, run: &Ended<'_>) -> Entry {
@@ -242,7 +246,12 @@ impl Ledger {
         // A simulated run has no times, and neither has a try.
         if let Some(time) = exploration.failover_time.filter(|_| run.times.starting > 0) {
             if run.has_verdict() {
-                self.learn_pace(run.times.starting + run.times.final_checks, to_nanos(time));
+                // Crash states end with the hunt.
+                let states = exploration.crash_states.as_ref().map_or(0, |states| states.time);
+                self.learn_pace(
+                    run.times.starting + run.times.final_checks.saturating_sub(states),
+                    to_nanos(time),
+                );
             }
             if run.scenario.failover_time.is_none() {
                 self.failover_times.add(run.scenario, time);
@@ -252,6 +261,11 @@ impl Ledger {
         self.doubted_checks
             .extend(doubted_proofs(verdict).map(str::to_owned));
         let new_find = self.find_of(run).and_then(|find| self.add_find(find));
+        let new_states = run
+            .finds_of_states()
+            .into_iter()
+            .filter_map(|find| self.add_find(find));
+        let new_find = new_states.fold(new_find, |first, new| first.or(Some(new)));
         match run.confirmation {
             Confirmation::Missing => {
                 self.checkpoint.to_repeat.push(run.number);
@@ -303,7 +317,7 @@ impl Ledger {
             }
             return None;
         }
-        if find.outcome != Outcome::Pass {
+        if find.outcome != Outcome::Pass && find.check != CheckName::CrashStates {
             self.checkpoint.to_shrink.push(find.folder.clone());
         }
         finds.push(find);
@@ -369,6 +383,11 @@ impl Ended<'_> {
                 ..situation.clone()
             })
         });
+        let no_states = exploration
+            .crash_states
+            .as_ref()
+            .filter(|states| states.tried == 0);
+        let no_states = no_states.and_then(|states| Some(("crash states".to_owned(), states.shortcoming()?)));
         HuntCounts {
             outcomes: [(self.verdict.outcome, 1)].into(),
             proven_faults: Some(exploration.proven_faults * u64::from(self.has_verdict())),
@@ -379,6 +398,7 @@ impl Ended<'_> {
             } else {
                 self.times
             },
+            crash_states: exploration.crash_states.as_ref().map_or(0, |states| states.tried),
             episodes: exploration.episodes,
             acknowledged: exploration.acknowledged,
             failover_times: exploration
@@ -390,7 +410,7 @@ impl Ended<'_> {
             } else {
                 Cells::default()
             },
-            exclusions: BTreeMap::from_iter(generator.exclusions(self.scenario)),
+            exclusions: BTreeMap::from_iter(generator.exclusions(self.scenario).into_iter().chain(no_states)),
             ..HuntCounts::default()
         }
     }
@@ -412,6 +432,36 @@ impl Ended<'_> {
         }
     }
 
+    /// The finds of the failed crash states that have not decided the verdict.
+    fn finds_of_states(&self) -> Vec<Find> {
+        let (Some(states), Some(first)) = (&self.exploration.crash_states, self.find()) else {
+            return Vec::new();
+        };
+        let undecisive = states
+            .worst()
+            .filter(|state| state.is_repeated && first.check != CheckName::CrashStates);
+        let finds = undecisive
+            .into_iter()
+            .chain(states.further_failures())
+            .map(|state| Find {
+                outcome: if state.is_loss() {
+                    Outcome::Violation
+                } else {
+                    Outcome::Liveness
+                },
+                check: CheckName::CrashStates.to_string(),
+                pattern: Some(state.origin.files.clone()),
+                reason: state.headline(),
+                reproduction: Reproduction::NotTried {
+                    why: NotShrunk::CrashState,
+                },
+                avoidable_wait: None,
+                fast_clock: None,
+                ..first.clone()
+            });
+        finds.collect()
+    }
+
     /// The find that this run would be the first of, if it has one.
     fn find(&self) -> Option<Find> {
         let verdict = self.verdict;
@@ -423,7 +473,16 @@ impl Ended<'_> {
                 .and_then(|index| self.scenario.episodes.get(index));
             (
                 symptom.checks.first()?,
-                episode.map(|episode| episode.name.value.clone()),
+                match self
+                    .exploration
+                    .crash_states
+                    .as_ref()
+                    .and_then(|states| states.worst())
+                    .filter(|_| symptom.is_of_crash_state())
+                {
+                    Some(state) => Some(state.origin.files.clone()),
+                    None => episode.map(|episode| episode.name.value.clone()),
+                },
             )
         } else {
             let mut excused = verdict
@@ -444,18 +503,25 @@ impl Ended<'_> {
             after: to_nanos(self.after),
             folder: self.folder.to_owned(),
             reproduction: Reproduction::NotTried {
-                why: if symptom.is_violation() {
+                why: if symptom.is_violation() && symptom.is_of_crash_state() {
+                    NotShrunk::CrashState
+                } else if symptom.is_violation() {
                     NotShrunk::Pending
                 } else {
                     NotShrunk::Allowed
                 },
             },
             avoidable_wait: self.exploration.long_wait.filter(|_| lacks_deadline),
-            fast_clock: self.scenario.fast_clock().map(|rate| FastClockFind {
-                rate,
-                has_crash: self.exploration.has_crash,
-                ..FastClockFind::default()
-            }),
+            // No timing decides a crash state.
+            fast_clock: self
+                .scenario
+                .fast_clock()
+                .filter(|_| !symptom.is_of_crash_state())
+                .map(|rate| FastClockFind {
+                    rate,
+                    has_crash: self.exploration.has_crash,
+                    ..FastClockFind::default()
+                }),
             shards: Vec::new(),
         })
     }

@@ -2,7 +2,7 @@
 
 use std::ops::DerefMut;
 
-use tracer::{Moment, Request, RuleId};
+use tracer::{CrashPoint, Moment, Request, RuleId};
 
 use super::{Processes, Traced};
 use crate::cluster::Cluster;
@@ -44,11 +44,22 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 reached: None,
             },
         );
-        self.ask_tracers(nodes, |_| {
-            Request::AddRule(RuleId::Breakpoint(id), event.breakpoint())
-        })
-        .await
-        .map(drop)
+        let mut rule = event.breakpoint();
+        if let Some(sight) = &mut rule.first_sight {
+            sight.known.clone_from(&self.traced.cut_points.lock());
+        }
+        self.ask_tracers(nodes, |_| Request::AddRule(RuleId::Breakpoint(id), rule.clone()))
+            .await
+            .map(drop)
+    }
+
+    pub(crate) fn share_cut_points(&mut self, points: &crate::testbed::CutPoints) {
+        self.traced.cut_points = points.clone();
+    }
+
+    /// What each breakpoint at first sight has reached: its ID, the point, and how many such operations had passed.
+    pub(crate) fn first_sights(&self) -> &[(usize, CrashPoint, u64)] {
+        &self.traced.first_sights
     }
 
     pub(in crate::testbed::processes) async fn remove_breakpoint(&mut self, id: usize) -> Result {
@@ -77,17 +88,28 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 .ask_tracers(&nodes, |_| Request::Hits(RuleId::Breakpoint(id)))
                 .await
                 .unwrap_or_default();
-            let reached = nodes.iter().zip(reports).find_map(|(&node, report)| {
-                let (operation, file) = report.hits.first?;
+            let hit = nodes
+                .iter()
+                .zip(reports)
+                .find_map(|(&node, report)| Some((node, report.hits.first?, report.hits.point)));
+            let reached = hit.map(|(node, (operation, file), point)| {
+                self.traced
+                    .cut_points
+                    .lock()
+                    .extend(point.iter().map(|(point, _)| point.clone()));
+                let moment = point.as_ref().map_or(moment, |(point, _)| point.moment);
+                self.traced
+                    .first_sights
+                    .extend(point.map(|(point, skip)| (id, point, skip)));
                 let what = format!(
                     "{} was held just {moment} `{operation}` of {file}",
                     self.name(node)
                 );
-                Some(Reached {
+                Reached {
                     node,
                     at: self.now(),
                     what,
-                })
+                }
             });
             self.traced.breakpoints.insert(
                 id,

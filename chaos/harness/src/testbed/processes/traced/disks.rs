@@ -219,7 +219,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 self.errors
                     .add(&error, "a node could not be restarted after a disk error");
             }
-            if !excuse.expects_disk_errors() || self.now() >= until {
+            // Each descriptor of a file gets the error of a failed sync when it is next synced.
+            if self.now() >= until
+                && self.cluster.nodes()[node]
+                    .ask_tracer(Request::Status)
+                    .await
+                    .is_ok_and(|report| report.owes_errors)
+            {
+                self.traced.late_exits.insert(node, self.now() + LATE_EXIT);
+            } else if !excuse.expects_disk_errors() || self.now() >= until {
                 excuse.expect_disk_errors(false);
                 self.traced.late_exits.remove(&node);
             }

@@ -3,6 +3,7 @@
 
 mod breakpoints;
 mod clocks;
+mod crash_states;
 mod disks;
 mod power;
 
@@ -11,7 +12,7 @@ use std::ops::DerefMut;
 
 use futures_util::future::join_all;
 use record::Nanos;
-use tracer::{Report, Request, SeenOperation, Skew};
+use tracer::{CrashPoint, Report, Request, SeenOperation, Skew};
 
 use super::Processes;
 use crate::cluster::Cluster;
@@ -26,6 +27,11 @@ pub(super) struct Traced {
     disks: BTreeMap<usize, TracedFault>,
     skews: BTreeMap<usize, Skew>,
     breakpoints: BTreeMap<usize, Breakpoint>,
+    /// What the breakpoints at first sight have reached, by their IDs.
+    first_sights: Vec<(usize, CrashPoint, u64)>,
+    cut_points: crate::testbed::CutPoints,
+    /// Whether the nodes were ended, to be started on their crash states.
+    pub(super) has_ended_nodes: bool,
     /// Until when each node may still exit because of a disk error that is over.
     late_exits: BTreeMap<usize, Nanos>,
 }
@@ -55,7 +61,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
     pub(crate) async fn sync_disks(&mut self) -> Result {
         self.ask_tracers(&self.traced_disks(), |_| Request::SyncAll)
             .await?;
-        // No fault can hit the first start.
+        // No fault can hit the first start; only crash states can.
         self.take_file_operations().await.map(drop)
     }
 

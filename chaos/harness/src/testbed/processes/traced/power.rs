@@ -54,16 +54,21 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let (mut cut, mut blind) = (PowerCut::default(), None);
         for ((&node, pid), report) in nodes.iter().zip(pids).zip(reports?) {
             let who = process::describe(&self.cluster, node, pid, leader);
-            injection.evidence.push(cut.record_loss(&who, report.loss));
+            injection
+                .evidence
+                .push(cut.record_traced_loss(&who, &report.loss));
             let name = self.name(node);
-            if !report.unseen.is_empty() {
-                blind = Some(format!("the tracer cannot see all writes of {name}"));
+            if let Some(unseen) = unseen(&name, &report) {
+                injection.add_evidence(
+                    false,
+                    format!(
+                        "{unseen}, which the power cut has therefore kept; {}",
+                        crate::testbed::UNSEEN_ADVICE
+                    ),
+                );
             } else if !report.has_written {
                 blind = Some(format!("{name} has written nothing in `{{data}}`"));
             }
-            unseen(&name, &report)
-                .into_iter()
-                .for_each(|limits| injection.notes(limits));
             self.excuse_failed_sync(node, &report, injection);
         }
         // The effect of an aimed cut is its moment.

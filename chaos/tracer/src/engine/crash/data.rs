@@ -1,0 +1,234 @@
+//! What a power cut can leave of the data and the length of one file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::rc::Rc;
+
+use super::{Choice, Choices, Inode, Sequence};
+use crate::Model;
+use crate::engine::disk::WHOLE_FILE;
+
+pub(in crate::engine) const PAGE_BYTES: u64 = 4096;
+const SECTOR_BYTES: u64 = 512;
+/// Of more pages or sectors that were appended, only so many can be the last one that survives.
+const BOUNDARIES_MAX: usize = 4096;
+
+/// The bytes of a page, without its trailing zeros.
+pub(in crate::engine) type Page = Rc<[u8]>;
+
+/// What a page had before it was changed.
+#[derive(Clone)]
+pub(in crate::engine) struct Version {
+    pub(in crate::engine) at: Sequence,
+    pub(in crate::engine) old: Page,
+    /// Whether the change was a write with `O_DIRECT`.
+    pub(in crate::engine) is_direct: bool,
+    /// Whether the page had no block yet.
+    pub(in crate::engine) allocates: bool,
+}
+
+/// The length of a file before an append or a resize.
+#[derive(Clone)]
+pub(in crate::engine) struct Length {
+    pub(in crate::engine) at: Sequence,
+    pub(in crate::engine) old: u64,
+    pub(in crate::engine) resize: Option<Resize>,
+}
+
+/// `truncate` or `fallocate`.
+#[derive(Clone)]
+pub(in crate::engine) struct Resize {
+    /// The bytes that it has removed, zeroed or moved.
+    pub(in crate::engine) cleared: Range<u64>,
+    pub(in crate::engine) sets_length: bool,
+}
+
+impl Length {
+    /// Whether the disk has the length of all earlier appends as soon as it has this change.
+    pub(in crate::engine) fn is_set(&self) -> bool {
+        self.resize.as_ref().is_some_and(|resize| resize.sets_length)
+    }
+}
+
+impl Resize {
+    /// Whether the disk has the change of a page with these versions as soon as it has the resize. The ends of a hole are zeroed like a
+    /// write instead, and so is the end of a file that has no block yet.
+    pub(in crate::engine) fn settles(&self, page: u64, versions: &[Version]) -> bool {
+        let is_new_end = self.cleared.end == WHOLE_FILE.end && page == self.cleared.start / PAGE_BYTES;
+        self.frees(page) || (is_new_end && versions.iter().all(|version| !version.allocates))
+    }
+
+    /// Whether the page has lost its block, so that later writes go to another one.
+    fn frees(&self, page: u64) -> bool {
+        self.cleared.start <= page * PAGE_BYTES && (page + 1) * PAGE_BYTES <= self.cleared.end
+    }
+}
+
+/// The unsynced changes of a file.
+pub(in crate::engine) struct FileHistory {
+    pub(in crate::engine) inode: Inode,
+    pub(in crate::engine) name: String,
+    pub(in crate::engine) has_name: bool,
+    pub(in crate::engine) len: u64,
+    /// The oldest first.
+    pub(in crate::engine) lengths: Vec<Length>,
+    /// By the number of the page: its earlier versions, the oldest first, and what it has now.
+    pub(in crate::engine) pages: BTreeMap<u64, (Vec<Version>, Page)>,
+    /// When ext4 has begun to write data without a sync. A commit may have the new length before the data.
+    pub(in crate::engine) write_outs: Vec<Sequence>,
+    /// ext4 has written and committed all that was before this, without a sync.
+    pub(in crate::engine) written_out: Sequence,
+    /// When the cache of the device was last flushed.
+    pub(in crate::engine) flushed: Sequence,
+    /// What the disk has of the pages of failed syncs.
+    pub(in crate::engine) dropped: BTreeMap<u64, (Page, Page)>,
+}
+
+/// The way from a file to what its disk has.
+#[derive(Hash)]
+pub(super) struct Patch {
+    pub(super) inode: Inode,
+    pub(super) len: u64,
+    /// Offsets and their bytes.
+    pub(super) bytes: Vec<(u64, Vec<u8>)>,
+}
+
+/// What has become of the unsynced bytes of a file.
+#[derive(Default)]
+pub(super) struct Fate {
+    pub(super) lost: u64,
+    pub(super) survived: u64,
+    pub(super) last_lost_write: Option<Sequence>,
+}
+
+/// A part of a page, with its zeros.
+fn part(page: &[u8], bytes: &Range<usize>) -> Vec<u8> {
+    let mut part = page[bytes.start.min(page.len())..bytes.end.min(page.len())].to_vec();
+    part.resize(bytes.len(), 0);
+    part
+}
+
+impl FileHistory {
+    pub(super) fn resizes(&self) -> impl Iterator<Item = &Length> {
+        self.lengths.iter().filter(|length| length.resize.is_some())
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        let pages = self
+            .pages
+            .values()
+            .flat_map(|(versions, now)| versions.iter().map(|version| &version.old).chain([now]));
+        pages.map(|page| page.len() as u64).sum()
+    }
+
+    /// The file without the resizes that are `lost`, if that differs. ext4 has `committed` all metadata before that event.
+    pub(super) fn patch(
+        &self,
+        model: Model,
+        lost: &BTreeSet<Sequence>,
+        committed: Sequence,
+        choices: &mut dyn Choices,
+    ) -> (Option<Patch>, Fate) {
+        let is_ext4 = model == Model::Ext4;
+        let written_out = if is_ext4 { self.written_out } else { 0 };
+        // The appends that are at risk lie between the last resize that survives and the first one that does not.
+        let end = self
+            .lengths
+            .iter()
+            .position(|length| lost.contains(&length.at))
+            .unwrap_or(self.lengths.len());
+        let is_durable = |length: &Length| length.is_set() || length.at < written_out;
+        let start = self.lengths[..end]
+            .iter()
+            .rposition(is_durable)
+            .map_or(0, |last| last + 1);
+        let len_before = |index: usize| self.lengths.get(index).map_or(self.len, |length| length.old);
+        let (shortest, longest) = (len_before(start), len_before(end));
+        let unit = if is_ext4 { PAGE_BYTES } else { SECTOR_BYTES };
+        let numbers = shortest.div_ceil(unit)..longest.div_ceil(unit);
+        let boundaries = numbers
+            .clone()
+            .step_by(numbers.count() / BOUNDARIES_MAX + 1)
+            .map(|number| number * unit);
+        let lengths = Vec::from_iter(
+            (start..=end)
+                .map(len_before)
+                .chain(boundaries)
+                .collect::<BTreeSet<u64>>(),
+        );
+        let len = lengths[choices.choose(Choice::Length(self.inode), lengths.len())];
+
+        // Any sync may commit more than it has to.
+        let committed = committed.max(self.flushed);
+        let (mut bytes, mut fate) = (Vec::new(), Fate::default());
+        (fate.lost, fate.survived) = (longest.saturating_sub(len), len.saturating_sub(shortest));
+        fate.last_lost_write = (len < longest).then(|| self.lengths[end - 1].at);
+        let visible = ..len.div_ceil(PAGE_BYTES);
+        for (&page, (versions, now)) in self.pages.range(visible) {
+            let (first, last_byte) = (page * PAGE_BYTES, len.min((page + 1) * PAGE_BYTES));
+            let count_until = |at: Sequence| versions.partition_point(|version| version.at <= at);
+            let resizes = || {
+                self.lengths
+                    .iter()
+                    .filter_map(|length| Some((length.at, length.resize.as_ref()?)))
+            };
+            let freed = resizes().find(|(at, resize)| lost.contains(at) && resize.frees(page));
+            let newest = freed.map_or(versions.len(), |(at, _)| count_until(at - 1));
+            let cleared = resizes()
+                .filter(|(at, resize)| !lost.contains(at) && resize.settles(page, versions))
+                .map(|(at, _)| at);
+            let direct = versions
+                .iter()
+                .filter(|version| is_ext4 && version.is_direct && version.at < self.flushed);
+            // ext4 writes appended data before the length that shows it, unless it commits during the write. The block at the old end of the
+            // file is another exception: any commit after the append has the new length.
+            let shorter = self.lengths[start..end].partition_point(|length| length.old < last_byte);
+            let append = (is_ext4 && shorter > 0).then(|| start + shorter - 1);
+            let append = append
+                .map(|index| self.lengths[index].at)
+                .filter(|at| first >= shortest || len > last_byte || *at >= committed);
+            let append = append.filter(|at| {
+                !self
+                    .write_outs
+                    .iter()
+                    .any(|began| (*at..committed).contains(began))
+            });
+            let durable = cleared
+                .chain(direct.map(|version| version.at))
+                .chain(append)
+                .fold(written_out, Sequence::max);
+            let oldest = count_until(durable).min(newest);
+            let version = |index: usize| versions.get(index).map_or(now, |version| &version.old);
+            for at in (first..last_byte).step_by(unit as usize) {
+                let range = (at - first) as usize..((at + unit).min(last_byte) - first) as usize;
+                let chosen = oldest + choices.choose(Choice::Data(self.inode), newest - oldest + 1);
+                let [old, kept, new, current] =
+                    [oldest, chosen, newest, versions.len()].map(|index| part(version(index), &range));
+                if kept != new {
+                    fate.lost += range.len() as u64;
+                    fate.last_lost_write = fate.last_lost_write.max(Some(versions[newest - 1].at));
+                } else if kept != old && at < shortest {
+                    fate.survived += range.len() as u64;
+                }
+                if kept != current {
+                    bytes.push((at, kept));
+                }
+            }
+        }
+        for (&page, (old, _)) in self.dropped.range(visible).filter(|(_, (old, now))| old != now) {
+            let range = 0..(len - page * PAGE_BYTES).min(PAGE_BYTES) as usize;
+            fate.lost += range.len() as u64;
+            fate.last_lost_write.get_or_insert(0);
+            bytes.push((page * PAGE_BYTES, part(old, &range)));
+        }
+        let differs = len != self.len || !bytes.is_empty();
+        (
+            differs.then_some(Patch {
+                inode: self.inode,
+                len,
+                bytes,
+            }),
+            fate,
+        )
+    }
+}

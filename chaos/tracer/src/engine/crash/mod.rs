@@ -1,0 +1,208 @@
+//! What a power cut can leave of the files of a node.
+//!
+//! [`Unsynced`] is the difference between the files and the disk at one moment. It is plain data, from which the [`Model`] and some
+//! [`Choices`] make a [`State`]. A state is applied to the files themselves for a power cut, or to a copy of them.
+
+mod choices;
+mod copy;
+mod data;
+mod images;
+#[cfg(test)]
+mod real_ext4;
+mod tree;
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::rc::Rc;
+
+use crate::{Loss, Model};
+pub(super) use choices::{Choice, Choices, Strategy};
+use data::Patch;
+pub(super) use data::{FileHistory, Length, PAGE_BYTES, Page, Resize, Version};
+pub(super) use images::{Images, Point};
+use tree::path_of;
+pub(super) use tree::{Tree, handle, writable};
+
+/// So many of the newest lost changes are named.
+const NAMED_MAX: usize = 10;
+
+/// A device and the number of an inode.
+pub(super) type Inode = (u64, u64);
+/// The position of an event in the order of all events of a node.
+pub(super) type Sequence = u64;
+/// A name in a directory. It stays the same when the directory is renamed.
+pub(super) type Entry = (Inode, OsString);
+
+pub(super) fn inode(about: &Metadata) -> Inode {
+    (about.dev(), about.ino())
+}
+
+/// A name is created, removed, or given to another file.
+pub(super) struct Naming {
+    pub(super) at: Sequence,
+    pub(super) from: Option<Entry>,
+    pub(super) to: Entry,
+    /// Whether the two names have exchanged their files.
+    pub(super) exchanges: bool,
+    /// What has the name `to` afterwards.
+    pub(super) subject: Option<Inode>,
+    /// What has lost the name `to`.
+    pub(super) previous: Option<Metadata>,
+    /// For people: `rename of a to b`.
+    pub(super) shown: String,
+}
+
+impl Naming {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.from.iter().chain([&self.to])
+    }
+
+    /// Whether no file system can have this change without an earlier one: they share a name, or a file was moved into a new directory.
+    pub(super) fn needs(&self, earlier: &Naming) -> bool {
+        let is_moved = self.from.as_ref().is_some_and(|from| from.0 != self.to.0);
+        self.entries()
+            .any(|own| earlier.entries().any(|other| own == other))
+            || (is_moved && earlier.subject == Some(self.to.0))
+    }
+}
+
+/// All that is not durable at one moment.
+#[derive(Default)]
+pub(super) struct Unsynced {
+    /// Sorted by name.
+    pub(super) files: Vec<FileHistory>,
+    /// The oldest first.
+    pub(super) namings: Vec<Rc<Naming>>,
+    /// ext4 has committed the changes of names and lengths before this.
+    pub(super) committed: Sequence,
+}
+
+/// A change of metadata.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    Naming(&'a Rc<Naming>),
+    Resize(&'a FileHistory, &'a Length),
+}
+
+impl Change<'_> {
+    fn at(self) -> Sequence {
+        match self {
+            Change::Naming(naming) => naming.at,
+            Change::Resize(_, length) => length.at,
+        }
+    }
+
+    fn needs(self, earlier: Change<'_>, model: Model) -> bool {
+        match (self, earlier) {
+            _ if model == Model::Ext4 => true,
+            (Change::Naming(own), Change::Naming(other)) => own.needs(other),
+            (Change::Resize(own, _), Change::Resize(other, _)) => own.inode == other.inode,
+            _ => false,
+        }
+    }
+}
+
+/// What a disk has after a power cut, as the way there from the files.
+pub(super) struct State {
+    patches: Vec<Patch>,
+    /// The oldest first.
+    lost_namings: Vec<Rc<Naming>>,
+    pub(super) loss: Loss,
+}
+
+impl Unsynced {
+    /// The changes of metadata that a model may lose, the oldest first.
+    fn changes(&self, model: Model) -> Vec<Change<'_>> {
+        let resizes = self
+            .files
+            .iter()
+            .flat_map(|file| file.resizes().map(move |length| Change::Resize(file, length)));
+        let mut changes: Vec<Change<'_>> = self.namings.iter().map(Change::Naming).chain(resizes).collect();
+        changes.retain(|change| model == Model::Posix || change.at() >= self.committed);
+        changes.sort_by_key(|change| change.at());
+        changes
+    }
+
+    pub(super) fn count_changes(&self, model: Model) -> usize {
+        self.changes(model).len()
+    }
+
+    pub(super) fn state(&self, model: Model, choices: &mut dyn Choices) -> State {
+        let (mut lost, mut committed, mut loss) = (Vec::<Change<'_>>::new(), self.committed, Loss::default());
+        for (index, change) in self.changes(model).into_iter().enumerate() {
+            let of = match change {
+                Change::Naming(_) => None,
+                Change::Resize(file, _) => Some(file.inode),
+            };
+            if lost.iter().any(|earlier| change.needs(*earlier, model))
+                || choices.choose(Choice::Change(index, of), 2) == 0
+            {
+                lost.push(change);
+            } else {
+                committed = change.at() + 1;
+                loss.changes_survived += 1;
+            }
+        }
+        let (mut undone, mut lost_namings, mut lost_resizes) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for change in lost {
+            match change {
+                Change::Naming(naming) => {
+                    undone.push((
+                        naming.at,
+                        format!("{} (its directory was not synced)", naming.shown),
+                    ));
+                    lost_namings.push(Rc::clone(naming));
+                }
+                Change::Resize(file, length) => {
+                    undone.push((
+                        length.at,
+                        format!("resize of {} (the file was not synced)", file.name),
+                    ));
+                    lost_resizes.insert(length.at);
+                }
+            }
+        }
+        (loss.names, loss.resizes) = (lost_namings.len() as u64, lost_resizes.len() as u64);
+        let mut patches = Vec::new();
+        for file in &self.files {
+            let (patch, fate) = file.patch(model, &lost_resizes, committed, choices);
+            // The data of a file without a name matters only if it gets one back, which is counted then.
+            if file.has_name {
+                loss.bytes += fate.lost;
+                loss.bytes_survived += fate.survived;
+                undone.extend(
+                    fate.last_lost_write
+                        .map(|at| (at, format!("write to {} (the file was not synced)", file.name))),
+                );
+            }
+            patches.extend(patch);
+        }
+        undone.sort_unstable_by(|one, other| other.cmp(one));
+        loss.undone = undone.into_iter().map(|(_, what)| what).take(NAMED_MAX).collect();
+        State {
+            patches,
+            lost_namings,
+            loss,
+        }
+    }
+
+    /// The memory that it takes, roughly.
+    fn bytes(&self) -> u64 {
+        self.files.iter().map(FileHistory::bytes).sum()
+    }
+}
+
+impl State {
+    /// Equal for states of one moment that leave the same.
+    fn fingerprint(&self) -> u64 {
+        use std::hash::{DefaultHasher, Hash, Hasher};
+        let mut hasher = DefaultHasher::new();
+        self.patches.hash(&mut hasher);
+        self.lost_namings
+            .iter()
+            .for_each(|naming| naming.at.hash(&mut hasher));
+        hasher.finish()
+    }
+}
