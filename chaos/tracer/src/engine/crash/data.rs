@@ -121,6 +121,39 @@ impl FileHistory {
         pages.map(|page| page.len() as u64).sum()
     }
 
+    fn len_before(&self, index: usize) -> u64 {
+        self.lengths.get(index).map_or(self.len, |length| length.old)
+    }
+
+    /// The indexes of the appends between the last resize that survives and the first one that is `lost`.
+    fn appends_at_risk(&self, lost: &BTreeSet<Sequence>, written_out: Sequence) -> Range<usize> {
+        let end = self
+            .lengths
+            .iter()
+            .position(|length| lost.contains(&length.at))
+            .unwrap_or(self.lengths.len());
+        let is_durable = |length: &Length| length.is_set() || length.at < written_out;
+        self.lengths[..end]
+            .iter()
+            .rposition(is_durable)
+            .map_or(0, |last| last + 1)..end
+    }
+
+    /// The lengths before, between and after these appends, and at the ends of the units that a disk writes whole. The shortest first.
+    fn possible_lengths(&self, Range { start, end }: Range<usize>, unit: u64) -> Vec<u64> {
+        let numbers = self.len_before(start).div_ceil(unit)..self.len_before(end).div_ceil(unit);
+        let boundaries = numbers
+            .clone()
+            .step_by(numbers.count() / BOUNDARIES_MAX + 1)
+            .map(|number| number * unit);
+        Vec::from_iter(
+            (start..=end)
+                .map(|index| self.len_before(index))
+                .chain(boundaries)
+                .collect::<BTreeSet<u64>>(),
+        )
+    }
+
     /// The file without the resizes that are `lost`, if that differs. ext4 has `committed` all metadata before that event.
     pub(super) fn patch(
         &self,
@@ -131,31 +164,10 @@ impl FileHistory {
     ) -> (Option<Patch>, Fate) {
         let is_ext4 = model == Model::Ext4;
         let written_out = if is_ext4 { self.written_out } else { 0 };
-        // The appends that are at risk lie between the last resize that survives and the first one that does not.
-        let end = self
-            .lengths
-            .iter()
-            .position(|length| lost.contains(&length.at))
-            .unwrap_or(self.lengths.len());
-        let is_durable = |length: &Length| length.is_set() || length.at < written_out;
-        let start = self.lengths[..end]
-            .iter()
-            .rposition(is_durable)
-            .map_or(0, |last| last + 1);
-        let len_before = |index: usize| self.lengths.get(index).map_or(self.len, |length| length.old);
-        let (shortest, longest) = (len_before(start), len_before(end));
+        let Range { start, end } = self.appends_at_risk(lost, written_out);
+        let (shortest, longest) = (self.len_before(start), self.len_before(end));
         let unit = if is_ext4 { PAGE_BYTES } else { SECTOR_BYTES };
-        let numbers = shortest.div_ceil(unit)..longest.div_ceil(unit);
-        let boundaries = numbers
-            .clone()
-            .step_by(numbers.count() / BOUNDARIES_MAX + 1)
-            .map(|number| number * unit);
-        let lengths = Vec::from_iter(
-            (start..=end)
-                .map(len_before)
-                .chain(boundaries)
-                .collect::<BTreeSet<u64>>(),
-        );
+        let lengths = self.possible_lengths(start..end, unit);
         let len = lengths[choices.choose(Choice::Length(self.inode), lengths.len())];
 
         // Any sync may commit more than it has to.

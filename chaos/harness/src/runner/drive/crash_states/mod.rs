@@ -118,16 +118,7 @@ impl Driver<'_> {
             },
             &numbers,
         );
-        // From then on, a node may lack data for other reasons.
-        let harm = record
-            .windows
-            .iter()
-            .zip(&record.plan)
-            .filter(|(_, fault)| fault.kind.harms_data());
-        let harmed_at = harm
-            .map(|(window, _)| window.injecting)
-            .min()
-            .unwrap_or(Nanos::MAX);
+        let harmed_at = first_harm(record);
         let serves = record.final_write_acknowledged == Some(true);
         result.skipped.extend(
             (harmed_at < Nanos::MAX).then(|| "all after a fault that may take synced data".to_owned()),
@@ -140,18 +131,7 @@ impl Driver<'_> {
                 .crash_states;
             // The ages are from the arrival of the request.
             let time_of = |age: Duration| asked.saturating_sub(to_nanos(age));
-            let long_holds = listed
-                .holds
-                .iter()
-                .filter(|(from, to)| from.saturating_sub(*to) > HARMLESS_HOLD);
-            record.stalls.extend(
-                long_holds
-                    .map(|(from, to)| Stall {
-                        from: time_of(*from),
-                        to: time_of(*to),
-                    })
-                    .filter(|stall| stall.to > 0),
-            );
+            record.stalls.extend(long_holds(&listed.holds, time_of));
             result.left_out += listed.left_out;
             result.unseen.extend(
                 listed
@@ -178,18 +158,10 @@ impl Driver<'_> {
                     .into_iter()
                     .map(|state| (time_of(state.age), state))
                     .enumerate();
-                let mut states = Vec::from_iter(states.skip(1).filter(|(_, (time, _))| *time < harmed_at));
-                let mut known: BTreeSet<String> = wanted
-                    .tried
-                    .iter()
-                    .flatten()
-                    .chain(&trials.result.classes)
-                    .cloned()
-                    .collect();
-                // The control of the first start stays first.
-                states.sort_by_cached_key(|(_, (_, state))| {
-                    state.image > 0 && !known.insert(trials.class(state))
-                });
+                let states = trials.untried_first(
+                    states.skip(1).filter(|(_, (time, _))| *time < harmed_at),
+                    wanted.tried.as_ref(),
+                );
                 let left = wanted.time.0.saturating_sub(began.elapsed());
                 trials
                     .try_all(&states, &writes, Instant::now() + left / (nodes - node) as u32)
@@ -285,7 +257,54 @@ impl Driver<'_> {
     }
 }
 
+/// The start of the first fault after which a node may lack data for other reasons than a power cut.
+fn first_harm(record: &RunRecord) -> Nanos {
+    let harm = record
+        .windows
+        .iter()
+        .zip(&record.plan)
+        .filter(|(_, fault)| fault.kind.harms_data());
+    harm.map(|(window, _)| window.injecting)
+        .min()
+        .unwrap_or(Nanos::MAX)
+}
+
+fn long_holds(
+    ages: &[(Duration, Duration)],
+    time_of: impl Fn(Duration) -> Nanos,
+) -> impl Iterator<Item = Stall> {
+    let long = ages
+        .iter()
+        .filter(|(from, to)| from.saturating_sub(*to) > HARMLESS_HOLD);
+    long.map(move |(from, to)| Stall {
+        from: time_of(*from),
+        to: time_of(*to),
+    })
+    .filter(|stall| stall.to > 0)
+}
+
+/// A state with its index in the tracer's list, and its time.
+type Listed = (usize, (Nanos, CrashState));
+
 impl Trials<'_> {
+    /// Puts the first state of each class in front, unless another node or an earlier run has `tried` that class.
+    fn untried_first(
+        &self,
+        states: impl Iterator<Item = Listed>,
+        tried: Option<&BTreeSet<String>>,
+    ) -> Vec<Listed> {
+        let mut known: BTreeSet<String> = tried
+            .into_iter()
+            .flatten()
+            .chain(&self.result.classes)
+            .cloned()
+            .collect();
+        let mut states = Vec::from_iter(states);
+        // The control of the first start stays first.
+        states.sort_by_cached_key(|(_, (_, state))| state.image > 0 && !known.insert(self.class(state)));
+        states
+    }
+
     fn class(&self, state: &CrashState) -> String {
         format!("{:?} {}", self.result.demand, state.class)
     }
@@ -360,10 +379,9 @@ impl Trials<'_> {
         Ok(has_passed)
     }
 
-    /// Each state has its index in the tracer's list, and its time.
     async fn try_all(
         &mut self,
-        states: &[(usize, (Nanos, CrashState))],
+        states: &[Listed],
         writes: &Writes,
         deadline: Instant,
     ) -> Result<(), Failure> {
