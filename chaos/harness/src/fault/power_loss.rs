@@ -36,10 +36,12 @@ fields! {
     }
 }
 
-impl PowerLoss {
-    /// Gives the cut this model, unless it has one.
-    pub(crate) fn default_to(&mut self, model: Model) {
-        self.model.get_or_insert(model);
+impl super::Fault {
+    /// Gives a power cut this model, unless it has one.
+    pub(crate) fn default_to_model(&mut self, model: Model) {
+        if let super::Fault::PowerLoss(cut) = self {
+            cut.model.get_or_insert(model);
+        }
     }
 }
 

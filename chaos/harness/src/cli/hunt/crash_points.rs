@@ -12,7 +12,6 @@ use serde_json::json;
 use stores::store::Allows;
 use tracer::{CrashPoint, Model, Moment, Operation};
 
-use crate::fault::Fault;
 use crate::fault::episode::Episode;
 use crate::scenario::Scenario;
 use crate::syntax::FileEvent;
@@ -159,9 +158,7 @@ pub(super) fn set_model(scenario: &mut Scenario, model: Model) {
         .iter_mut()
         .flat_map(|episode| &mut episode.steps)
     {
-        if let Fault::PowerLoss(cut) = &mut step.value.kind {
-            cut.default_to(model);
-        }
+        step.value.kind.default_to_model(model);
     }
 }
 

@@ -8,7 +8,7 @@ mod copy;
 mod data;
 mod images;
 #[cfg(test)]
-mod real_ext4;
+mod real_ext4_tests;
 mod tree;
 
 use std::collections::BTreeSet;
