@@ -1,7 +1,7 @@
 # The patterns of the generator: episodes as a scenario has them, with choices. docs/extending.md explains these.
 #
 # A pattern is a situation in which replicated stores have failed. It names roles and multiples of T, and nothing of one store. A run leaves
-# out the choices that its store, size or place does not offer.
+# out the choices that its store, size or place does not offer. Follow-ups (steps.yaml) have taken the place of those with `through: 2`.
 
 # A leader is deposed, and does not know it.
 
@@ -111,6 +111,7 @@
     - kill|power-loss|pause: { target: successor, after: cut, for: 1.5T, hold: true }
 
 - name: successor-fails-later
+  through: 2
   roles: { old: leader }
   steps:
     - partition: { id: cut, target: old, mode: drop|refuse, for: 1.3T..2.2T }
@@ -266,6 +267,7 @@
 
 # The majority needs the node that has just returned.
 - name: needed
+  through: 2
   weight: 2
   roles: { old: leader, a: half, b: half }
   steps:
@@ -275,6 +277,7 @@
 
 # The same after so long that windows are full, and retries rare.
 - name: long-absence
+  through: 2
   weight: 2
   roles: { old: leader, a: half, b: half }
   steps:
@@ -317,6 +320,7 @@
 
 # A node that has caught up becomes the leader, so that clients see its state.
 - name: laggard-leads
+  through: 2
   roles: { old: leader, a: follower }
   steps:
     - partition|kill: { id: away, target: a, for: 1T..3T }
@@ -334,6 +338,7 @@
     - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 1T..2T, hold: true }
 
 - name: majority-lost
+  through: 2
   roles: { old: leader, a: half, b: half }
   steps:
     - kill|power-loss|pause: { id: lost, target: [a, b], for: 0.5T..3T }
@@ -349,6 +354,7 @@
     - power-loss|power-loss|kill: { target: all|old|a, with: take, offset: 0.002T..0.6T, for: 0.05T..1T }
 
 - name: crash-at-restart
+  through: 2
   roles: { old: leader, a: half }
   steps:
     - kill|power-loss|stop: { id: first, target: old|a|all, for: 0.05T..1.5T }

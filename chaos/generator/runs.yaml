@@ -103,11 +103,21 @@ backgrounds:
       - &disks { disk: { target: all|all|random, effect: slow, delay: 0.01T..0.06T } }
   - steps: [*links, *disks]
 
-# The fields that have other values from some version on. `permuted` and `shaped` are in per cent of the episodes: the patterns whose roles
-# are permuted, and the episodes with one of the shapes.
+# The fields that have other values from some version on. `permuted`, `shaped` and `followed` are in per cent of the episodes: the patterns
+# whose roles are permuted, the episodes with one of the shapes, and those that follow up on the one before (steps.yaml).
 versions:
   2:
     sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 4, 4, 2, 2, 1, 7, 7]
     auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|1|1|2, arguments: fixed|varied|varied }
     permuted: 25
     shaped: 25
+  3:
+    auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|1|1|2|2, arguments: fixed|varied|varied|varied, operator: true|true|false }
+    followed: 35
+    faults: 6
+    free: 40
+    # Follow-ups make nodes needed too.
+    every: 9
+    # They replace those of raft.yaml.
+    settings:
+      leases: [{ lease-reads: 'true' }, {}]

@@ -24,6 +24,8 @@ starts:
 common:
   - weight: 3
     partition: { target: &one old|old|old|a|a|b|leader|successor, mode: drop|drop|jam|refuse, for: &long 0.4T..3T, until: -|-|-|-|election, hold: -|true }
+  # Messages in flight widen every race.
+  - { since: 3, weight: 2, latency: { target: old|old|a|all, delay: 0.15T..1.2T, jitter: -|0.1T, for: 1.5T..4T } }
   - weight: 2
     kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..3T, hold: -|-|true }
 
@@ -71,3 +73,29 @@ faults:
       - disk: { target: *any, effect: short-write, count: -|1|5, for: *long }
       - disk: { target: *one, effect: io-error|full, operations: [write], count: -|1, for: *long }
       - disk: { target: d, effect: io-error, count: 1, evict: true|false, for: *long }
+  # So long that windows are full, and retries rare.
+  - { since: 3, weight: 2, partition|pause|kill: { target: a|a|old, for: 4T..14T } }
+  # Within what a lease allows.
+  - { since: 3, clock: { target: *any, drift: 5%..9%|-5%..-9%, for: 2T..5T } }
+
+# A follow-up inherits a node from the episode before, and begins at once, before that node has recovered.
+follow_up:
+  node: previous.target|previous.target|previous.target|previous.a|previous.a|previous.old|previous.d|previous.successor
+  # In per cent: the node only takes the role of a follower in the episode that was drawn anyway.
+  in_place: 25
+  # Otherwise it is `a`. It is first hit again so many times, by one of `again` or by a fault of the run.
+  roles: { old: leader, a: follower, b: half, c: leading-half }
+  length: 0|0|0|1|1|1|2
+  again:
+    - { weight: 3, kill|power-loss|power-loss: { target: a, offset: -|-|0.01T..0.7T, for: 0.03T..0.5T } }
+    - { weight: 3, transfer: { target: a, offset: 0.05T..1.5T } }
+    - snapshot: { target: a, offset: -|0.05T..1T }
+  # Then as many other nodes go as the cluster can spare, with or without the leader, so that the majority needs `a`.
+  starts:
+    - { weight: 3, after: earlier }
+    - { weight: 2, after: earlier, offset: 0.01T..1T }
+    - { weight: 1, with: earlier, offset: 0.01T..0.5T }
+  needed:
+    - { weight: 3, partition: { target: b|c|c, mode: drop|drop|refuse, offset: -|-|0.01T..1T, for: 0.3T..1T, hold: true } }
+    - { weight: 3, kill|kill|power-loss: { target: b|c|c, offset: -|-|0.01T..1T, for: 0.3T..1T, hold: true } }
+    - pause: { target: b|c|c, offset: -|-|0.01T..1T, for: 0.5T..2T, hold: true }

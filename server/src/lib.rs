@@ -9,7 +9,7 @@
 //! ```
 //!
 //! * [`raft`]: the protocol as a function of events, without clock, disk, sockets or `async`.
-//! * [`kv`]: the replicated map.
+//! * [`kv`]: the replicated map. `limits`: where a node evicts, forgets or refuses.
 //! * [`replica`]: a node as a function of events: the protocol, the map, and the requests that wait for a result. The
 //!   simulator of the test suite drives it as well.
 //! * [`wal`]: the write-ahead log, which is on disk before anything is acknowledged; [`snapshot`]: the state that
@@ -52,6 +52,7 @@ pub mod fuzz;
 mod grpc;
 pub mod identity;
 pub mod kv;
+mod limits;
 mod metrics;
 mod node;
 mod problems;

@@ -18,6 +18,15 @@ pub mod internal {
     pub use crate::disk::volume::Volume;
     pub use crate::evidence::COMMITTED_FILE;
     use crate::evidence::{committed_text, parse_committed};
+    pub use crate::grpc::deadline::Deadline;
+    pub use crate::grpc::{WatchState, batch_operation};
+    use crate::kv::Store;
+    pub use crate::limits::Limits;
+    use crate::node::Failure;
+    pub use crate::node::{
+        Admin, AdminDone, Answer, ClientRequest, Clients, Directory, EventsRequest, MemberChange,
+        ReadRequest, Responder, Service, SlowReads,
+    };
     use crate::raft::{Committed, Config, Core, Io, IoSeq};
     use crate::replica::{Replica, RequestIds};
     use crate::run::NodeError;
@@ -52,6 +61,17 @@ pub mod internal {
         let startup = Startup::begin(disk, Path::new(""))?;
         let log = startup.read_log(options)?;
         startup.finish(log, committed.and_then(parse_committed), config)
+    }
+
+    /// The state with other limits, which a replica keeps from then on.
+    pub fn with_limits(mut store: Store, limits: Limits) -> Store {
+        store.limits = limits;
+        store
+    }
+
+    /// The failure of a request that has no result at its deadline. Only a read cannot take effect.
+    pub fn late(may_take_effect: bool) -> Failure {
+        Failure::late(may_take_effect)
     }
 
     /// Commits as much of `requests` as one frame takes, like the thread of the log. Returns the last request that is whole on disk.

@@ -1,71 +1,28 @@
-//! Leadership transfers and snapshots on request. A fault either waits for them, or lets them go on beside the schedule.
+//! What faults ask of the operator: leadership transfers, snapshots, and a node that joins and leaves again.
 
-use record::answers::OperatorRequest;
-use record::{Evidence, Nanos, evidence_of};
-use server::clock::TICK;
-use server::raft::Index;
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::Poll;
 
-use super::faults::RESPONSE_TIMEOUT;
-use super::joining;
-use super::node::Node;
+use engine::operator::Guest;
+use record::{Evidence, evidence_of};
+
+use super::faults::POLL_INTERVAL;
+use super::node::NodeConfig;
 use super::observer::ObservedEvent;
+use super::operator::Task;
 use super::simulation::Simulation;
-use super::world::World;
 
-/// A leader gives a transfer one election timeout, and the election may take another.
-const ELECTIONS_PER_TRANSFER: u32 = 2;
-
-/// Leadership transfers or snapshots that were requested, with their deadline.
+/// Leadership transfers or snapshots that were requested. A fault either waits for them, or lets them go on beside the schedule.
 #[derive(Debug)]
-pub struct AdminRequests {
-    goals: Vec<Goal>,
-    until: Nanos,
-}
+pub struct AdminRequests(Vec<Task<Evidence>>);
 
-#[derive(Debug, Clone, Copy)]
-enum Goal {
-    Leads(usize),
-    /// A process, given by machine and incarnation, has a snapshot up to the index.
-    Snapshot((usize, u32), Index),
-}
-
-impl Goal {
-    fn is_met(self, world: &World) -> bool {
-        match self {
-            Goal::Leads(node) => joining::leader(world).is_some_and(|(leader, _)| leader == node),
-            Goal::Snapshot((node, _), index) => newest_snapshot(world, node) >= index,
-        }
-    }
-
-    /// Whether the process that was asked has ended.
-    fn has_process_ended(self, world: &World) -> bool {
-        let Goal::Snapshot((node, incarnation), _) = self else {
-            return false;
-        };
-        let machine = &world.machines[node];
-        machine.node.is_none() || machine.incarnation != incarnation
-    }
-
-    fn evidence(self, world: &World) -> Evidence {
-        let is_met = self.is_met(world);
-        let name = |node: usize| &world.machines[node].name;
-        let what = match self {
-            Goal::Leads(node) if is_met => format!("leadership was transferred to {}", name(node)),
-            Goal::Leads(node) => format!("{} did not become leader after a transfer request", name(node)),
-            Goal::Snapshot((node, _), _) if self.has_process_ended(world) => {
-                format!("{} ended while it took a snapshot", name(node))
-            }
-            Goal::Snapshot((node, _), _) => {
-                let index = newest_snapshot(world, node);
-                format!("{} has a snapshot up to index {index}", name(node))
-            }
-        };
-        evidence_of(is_met, what)
-    }
-}
-
-fn newest_snapshot(world: &World, node: usize) -> Index {
-    world.machines[node].node.as_ref().map_or(0, Node::snapshot_index)
+/// A node that joins the cluster as a learner, becomes a voter, and is removed again.
+pub(super) struct JoiningNode {
+    node: usize,
+    may_leave: Rc<Cell<bool>>,
+    task: Task<Guest>,
 }
 
 impl Simulation {
@@ -83,62 +40,112 @@ impl Simulation {
         self.await_request(&requested, evidence);
     }
 
-    fn await_request(&mut self, AdminRequests { goals, .. }: &AdminRequests, evidence: &mut Vec<Evidence>) {
-        self.wait_for(|world| goals.iter().all(|goal| goal.is_met(world)));
-        evidence.extend(goals.iter().map(|goal| goal.evidence(&self.world)));
+    /// Every call of the operator has a time limit.
+    fn await_request(&mut self, requested: &AdminRequests, evidence: &mut Vec<Evidence>) {
+        while self.world.violation.is_none() && !self.is_interrupted() {
+            if let Some(ended) = self.end_request(requested) {
+                return evidence.extend(ended);
+            }
+            self.advance(self.world.now + POLL_INTERVAL);
+        }
     }
 
-    /// Asks the leader to transfer leadership to these nodes. The evidence says which transfers it has not begun.
+    /// Asks the leader that the samples show to transfer leadership to these nodes. The evidence says which transfers were not requested.
     pub fn request_transfers(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) -> AdminRequests {
-        let mut goals = Vec::new();
+        let (world, mut tasks) = (&mut self.world, Vec::new());
+        world.sample_nodes();
         for &node in nodes {
-            let (name, id) = (self.name(node), self.world.machines[node].id);
-            let leader = joining::leader(&self.world).map(|(leader, _)| leader);
-            let begun = leader.and_then(|leader| {
-                let request = OperatorRequest::Transfer(self.world.member_name(id));
-                self.world
-                    .call_as_operator(leader, request, |node, request, actions| {
-                        node.transfer(id, request, actions)
-                    })
-            });
-            if begun == Some(true) {
-                goals.push(Goal::Leads(node));
-                continue;
-            }
-            let what = match leader {
-                Some(leader) if leader == node => format!("{name} was already the leader; nothing was done"),
-                Some(_) => format!("the leader did not transfer leadership to {name}"),
+            let successor = world.member(node);
+            let what = match world.samples.leader() {
+                Some(leader) if leader != node => {
+                    let leader = world.member(leader);
+                    tasks.push(
+                        world.operate(async move |operator, _| operator.transfer(&leader, &successor).await),
+                    );
+                    continue;
+                }
+                Some(_) => format!("{} was already the leader; nothing was done", successor.name),
                 None => "there was no leader to transfer from".to_owned(),
             };
             evidence.push(evidence_of(false, what));
         }
-        let limit = TICK * self.world.machines[0].config.election_ticks_max() * ELECTIONS_PER_TRANSFER;
-        let until = self.world.now + limit.as_nanos() as Nanos;
-        AdminRequests { goals, until }
+        AdminRequests(tasks)
     }
 
     /// Asks these nodes for a snapshot of all that they have applied.
     pub fn request_snapshots(&mut self, nodes: &[usize]) -> AdminRequests {
-        let goal = |node: &usize| {
-            let machine = &self.world.machines[*node];
-            let applied = machine.node.as_ref().map_or(0, Node::applied);
-            Goal::Snapshot((*node, machine.incarnation), applied)
-        };
-        let goals = nodes.iter().map(goal).collect();
-        for &node in nodes {
-            self.world
-                .call_as_operator(node, OperatorRequest::Snapshot, Node::request_snapshot);
+        let request = |&node: &usize| {
+            let member = self.world.member(node);
             self.world.notify(ObservedEvent::Snapshot(node));
-        }
-        let until = self.world.now + RESPONSE_TIMEOUT;
-        AdminRequests { goals, until }
+            self.world
+                .operate(async move |operator, _| operator.snapshot(&member).await)
+        };
+        AdminRequests(nodes.iter().map(request).collect())
     }
 
     /// The outcome of a request; `None` while it may still succeed.
-    pub fn end_request(&self, AdminRequests { goals, until }: &AdminRequests) -> Option<Vec<Evidence>> {
-        let world = &self.world;
-        let is_decided = |goal: &Goal| goal.is_met(world) || goal.has_process_ended(world);
-        let is_over = world.now >= *until || goals.iter().all(is_decided);
-        is_over.then(|| goals.iter().map(|goal| goal.evidence(world)).collect())
+    pub fn end_request(&mut self, AdminRequests(tasks): &AdminRequests) -> Option<Vec<Evidence>> {
+        tasks.iter().all(Task::has_ended).then(|| {
+            // The next fault that targets the leader must hit the new one.
+            self.world.sample_nodes();
+            tasks.iter().filter_map(Task::take).collect()
+        })
+    }
+
+    /// Starts a node without a configuration, which then joins the cluster as a voter.
+    pub fn add_member(&mut self, number: usize) {
+        let world = &mut self.world;
+        let name = format!("n{}", world.machines.len() + 1);
+        let config = NodeConfig {
+            voters: 0,
+            ..world.machines[0].config.clone()
+        };
+        let node = world.add_machine(&name, &config);
+        let (address, may_leave) = (world.machines[node].address(), Rc::new(Cell::new(false)));
+        let flag = Rc::clone(&may_leave);
+        let leave = poll_fn(move |_| {
+            if flag.get() {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
+        });
+        let task = world.operate(async move |operator, desk| {
+            operator
+                .host(&name, address, leave, || desk.note_change(node))
+                .await
+        });
+        self.faults.joining_nodes.insert(
+            number,
+            JoiningNode {
+                node,
+                may_leave,
+                task,
+            },
+        );
+    }
+
+    /// Removes the node that [`add_member`](Self::add_member) has added. Returns false while the removal is still in progress. A node that
+    /// could not be removed keeps running, because the cluster counts its vote.
+    pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
+        let Some(JoiningNode {
+            node,
+            may_leave,
+            task,
+        }) = self.faults.joining_nodes.get(&number)
+        else {
+            return true;
+        };
+        if !may_leave.replace(true) {
+            self.world.poll_operator();
+        }
+        let Some(guest) = task.take() else { return false };
+        if guest.is_gone {
+            self.world.end(*node);
+            self.world.machines[*node].removed = true;
+        }
+        evidence.extend(guest.evidence);
+        self.faults.joining_nodes.remove(&number);
+        true
     }
 }

@@ -1,31 +1,25 @@
-//! Watches, scans and sessions: takes the steps of the [clients of real runs](engine::auxiliary) in simulated time. The server's own code
-//! translates their requests, and makes the responses and the errors.
+//! Watches, scans and sessions: takes the steps of the [clients of real runs](engine::auxiliary) in simulated time.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use engine::auxiliary::{
     self, AuxiliaryClient, AuxiliaryConfig, Report, Response, Step, StepResult, timed_out,
 };
 use engine::groups::ShapeControl;
 use prost::Message as _;
-use proto::raft::ResponseHeader;
 use proxy::Stream;
 use record::answers::Answer;
 use record::{Nanos, Observation};
-use server::raft::{Index, Term};
-use server::simulation::{NodeRequest, ResultValue, UnaryRequest, failure_status, header};
+use server::raft::Index;
 use tonic::Status;
 
-use super::clients::Request;
-use super::node::{Reply, Ticket};
+use super::node::{self, Reply, Request, Ticket};
 use super::timer::Timer;
 use super::world::{MESSAGE_OVERHEAD_BYTES, SimEvent, World};
 
 /// Marks the tickets of these clients. The bits below it are the number of the client.
 const AUXILIARY: Ticket = 1 << 31;
-
-/// Makes the response to a call from the result of the node.
-type Respond = Box<dyn FnOnce(Option<ResponseHeader>, ResultValue) -> Result<Response, Status>>;
 
 /// All auxiliary clients, and what they have observed.
 #[derive(Default)]
@@ -65,7 +59,6 @@ enum State {
 struct Call {
     ticket: Ticket,
     node: usize,
-    respond: Option<Respond>,
     /// The responses that the node has sent. They arrive in this order, as on a connection.
     in_transit: VecDeque<Result<Response, Status>>,
     /// How many of these have arrived, but were not read yet.
@@ -168,22 +161,14 @@ impl World {
     }
 
     /// Sends the reply of a node to an auxiliary client.
-    pub(super) fn send_to_auxiliary(&mut self, node: usize, ticket: Ticket, term: Term, reply: Reply) {
-        let Some(call) = self.auxiliary.call(ticket).filter(|call| !call.is_broken) else {
+    pub(super) fn send_to_auxiliary(&mut self, node: usize, ticket: Ticket, reply: Reply) {
+        if self.auxiliary.call(ticket).is_none_or(|call| call.is_broken) {
             return;
-        };
-        let respond = call.respond.take();
-        let respond = |value| {
-            let respond = respond.expect("a node answers a call once");
-            respond(header(&self.clients.node_name(node), term), value)
-        };
-        let result = match (self.failure_of(&reply, term), reply) {
-            (Some(failure), _) => Err(failure_status(failure)),
-            (_, Reply::Applied(applied)) => respond(ResultValue::Applied(applied)),
-            (_, Reply::Found(found)) => respond(ResultValue::Found(found)),
-            (_, Reply::Changes(message)) => message.map(Response::Changes),
-            _ => Ok(Response::Watch),
-        };
+        }
+        let result = reply.map(|response| match *response {
+            node::Response::Client(response) => response,
+            other => unreachable!("{other:?} answers no auxiliary client"),
+        });
         let bytes = match &result {
             Ok(Response::Changes(message)) => message.encoded_len(),
             Ok(Response::Scan(page)) => page.encoded_len(),
@@ -245,8 +230,8 @@ impl World {
         }
         let (state, limit) = match step {
             Step::Call(node, request) => {
-                self.begin_call(number, node, request);
                 let limit = self.auxiliary.clients[number].rules.draw_timeout();
+                self.begin_call(number, node, request, limit);
                 (State::Calling, limit.as_nanos() as Nanos)
             }
             Step::Receive(limit) | Step::Sleep(limit) => (State::Waiting, limit.as_nanos() as Nanos),
@@ -275,28 +260,17 @@ impl World {
         }
     }
 
-    fn begin_call(&mut self, number: usize, node: usize, request: auxiliary::Request) {
-        let (request, respond) = match request {
-            auxiliary::Request::Watch(watch) => (Request::Watch(watch), None),
-            auxiliary::Request::Scan(scan) => unary(scan, Response::Scan),
-            auxiliary::Request::OpenSession(open) => unary(open, Response::OpenSession),
-            auxiliary::Request::CloseSession(close) => unary(close, Response::CloseSession),
-            auxiliary::Request::Get(get) => unary(get, Response::Get),
-            auxiliary::Request::Put(put) => unary(put, Response::Put),
-            auxiliary::Request::Delete(delete) => unary(delete, Response::Delete),
-            auxiliary::Request::CompareAndSwap(swap) => unary(swap, Response::CompareAndSwap),
-        };
+    fn begin_call(&mut self, number: usize, node: usize, request: auxiliary::Request, timeout: Duration) {
         self.auxiliary.calls = self.auxiliary.calls.wrapping_add(1);
         let ticket = Ticket::from(self.auxiliary.calls) << 32 | AUXILIARY | number as Ticket;
         self.auxiliary.clients[number].call = Some(Call {
             ticket,
             node,
-            respond,
             in_transit: VecDeque::new(),
             unread: 0,
             is_broken: false,
         });
-        self.send_request(ticket, node, request);
+        self.send_request(ticket, node, Request::Client(request), timeout);
     }
 
     /// Lets the sessions complete their current operations within `timeout`, and stops them.
@@ -355,24 +329,4 @@ impl World {
             received.any(|received| received < index)
         });
     }
-}
-
-/// Translates a call into the server's request to its node, and a function that makes the response.
-fn unary<C: UnaryRequest + 'static>(
-    call: C,
-    wrap: fn(C::Response) -> Response,
-) -> (Request, Option<Respond>) {
-    let (request, key) = call
-        .into_node_request()
-        .expect("the clients send only valid requests");
-    let request = match request {
-        NodeRequest::Write(command) => Request::Write(command.encode_to_vec().into()),
-        NodeRequest::Read(query, consistency) => Request::Query(Box::new(query), consistency),
-    };
-    (
-        request,
-        Some(Box::new(move |header, value| {
-            C::respond(header, key, value).map(wrap)
-        })),
-    )
 }

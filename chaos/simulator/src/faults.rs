@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proxy::Symptom;
-use record::answers::OperatorRequest;
 use record::format::count;
 use record::{Evidence, Nanos, evidence_of, neutral_evidence};
 use server::faults::{DamageKind, DiskFaults, Loss};
 
+use super::admin::{AdminRequests, JoiningNode};
 use super::clock::combined_drift;
 use super::disk::DiskStats;
-use super::joining::JoiningNode;
 use super::links::{Directions, LinkFault};
 use super::machine::Machine;
 use super::node::Node;
@@ -23,9 +22,9 @@ use super::world::World;
 
 /// How long a fault waits for a node to do what was requested.
 pub(super) const RESPONSE_TIMEOUT: Nanos = 2 * SECOND;
-const POLL_INTERVAL: Nanos = SECOND / 200;
+pub(super) const POLL_INTERVAL: Nanos = SECOND / 200;
 /// Probability that an unsynced sector survives a torn power cut.
-const SECTOR_SURVIVAL: f64 = 0.5;
+pub(super) const SECTOR_SURVIVAL: f64 = 0.5;
 
 /// What a fault does to a clock.
 #[derive(Debug, Clone, Copy)]
@@ -43,6 +42,8 @@ pub(super) struct ActiveFaults {
     clocks: BTreeMap<usize, Vec<MachineFault<ClockSkew>>>,
     pub(super) joining_nodes: BTreeMap<usize, JoiningNode>,
     pub(super) removals: BTreeMap<usize, Removal>,
+    /// The snapshots that were requested to meet a full disk.
+    snapshots: BTreeMap<usize, AdminRequests>,
     /// Whether processes start in no time.
     starts_at_once: bool,
 }
@@ -250,16 +251,15 @@ impl Simulation {
         self.apply_machine_faults();
         if disk_faults.full {
             // The log preallocates its files and may need no space for minutes. A snapshot needs some at once.
-            for &node in nodes {
-                self.world
-                    .call_as_operator(node, OperatorRequest::Snapshot, Node::request_snapshot);
-            }
+            let requested = self.request_snapshots(nodes);
+            self.faults.snapshots.insert(number, requested);
         }
     }
 
     /// Removes the disk faults of an injection, and restarts the nodes that have exited because of them.
     pub fn heal_disk_fault(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
         let disks = self.faults.disks.remove(&number).unwrap_or_default();
+        self.faults.snapshots.remove(&number);
         self.apply_machine_faults();
         for before in &disks {
             let (name, machine) = (self.name(before.node), &self.world.machines[before.node]);
@@ -361,24 +361,5 @@ impl Simulation {
     /// Removes a fault from its links.
     pub fn heal_link_fault(&mut self, number: usize, symptom: Symptom, evidence: &mut Vec<Evidence>) {
         evidence.push(self.world.heal_links(symptom, number));
-    }
-
-    /// Starts a new node, which then joins the cluster as a voter.
-    pub fn add_member(&mut self, number: usize) {
-        let joining_node = JoiningNode::start(&mut self.world);
-        self.faults.joining_nodes.insert(number, joining_node);
-    }
-
-    /// Removes the node that [`add_member`](Self::add_member) has added. Returns false while the removal is still in progress.
-    pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
-        let Some(joining_node) = self.faults.joining_nodes.get_mut(&number) else {
-            return true;
-        };
-        if !joining_node.leave(&mut self.world) {
-            return false;
-        }
-        evidence.append(&mut joining_node.evidence);
-        self.faults.joining_nodes.remove(&number);
-        true
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A [`Simulation`] runs in one thread and in simulated time. Its [`Setup`] and the calls to it decide everything.
 //!
-//! * `world`: the event loop, with the `machine`s, the `network`, the `clients` of the load and the `auxiliary` ones.
+//! * `world`: the event loop, with the `machine`s, the `network`, the `clients` of the load, the `auxiliary` ones and the `operator`.
 //! * `node`: the server's code on a `disk` that loses what was not synced.
 //! * `oracle`: invariants, checked after every step.
 //! * `faults`: the operations that faults use.
@@ -21,7 +21,6 @@ mod event_queue;
 mod faults;
 mod final_reads;
 mod incarnations;
-mod joining;
 mod links;
 mod machine;
 mod message_log;
@@ -29,7 +28,7 @@ mod network;
 mod node;
 mod node_selector;
 mod observer;
-mod operator_calls;
+mod operator;
 mod oracle;
 mod panics;
 mod peer_messages;
@@ -41,6 +40,7 @@ mod sessions;
 mod settings;
 mod simulation;
 mod single_calls;
+mod starts;
 mod stops;
 #[cfg(test)]
 mod storage_tests;
@@ -51,10 +51,9 @@ pub use admin::AdminRequests;
 pub use clock::combined_drift;
 pub use coverage::Coverage;
 pub use faults::ClockSkew;
-pub use joining::MEMBERSHIP_TIMEOUT;
 pub use links::{Directions, LinkFault};
-pub use node::election_timeout_ms;
-pub use observer::{EventCallback, ObservedEvent};
+pub use node::{Request, Response, election_timeout_ms};
+pub use observer::{EventCallback, ObservedEvent, Tap, Traffic};
 pub use settings::{SIMULATED_SETTINGS, SettingError, Settings};
 pub use simulation::{Crash, Observed, Setup, Simulation, Summary};
 pub use stops::Stopping;

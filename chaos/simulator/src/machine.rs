@@ -11,7 +11,8 @@ use super::clock::SimClock;
 use super::disk::SimDisk;
 use super::durable_state::DurableState;
 use super::incarnations::Backup;
-use super::node::{Node, NodeConfig};
+use super::node::{Node, NodeConfig, address};
+use super::timer::Timer;
 use super::world::{ProcessEvent, SimEvent};
 
 /// A simulated machine.
@@ -69,6 +70,10 @@ pub(super) struct Machine {
     pub(super) next_tick_at: Duration,
     /// Whether a turn is queued for the process's batched input.
     pub(super) turn_scheduled: bool,
+    /// The timer for the deadlines of the calls at the process.
+    pub(super) call_timer: Timer,
+    /// Whether the last process ended by a power loss.
+    pub(super) has_lost_power: bool,
     /// Set while the power is failing: the probability that an unsynced sector survives.
     pub(super) power_failing: Option<f64>,
     /// What the last power loss destroyed.
@@ -82,6 +87,7 @@ impl Machine {
         self.leads_term = None;
         (self.paused, self.sync_waiting, self.turn_scheduled) = (false, false, false);
         self.backlog.clear();
+        self.call_timer = Timer::default();
         self.disk.set_faults(DiskFaults::default());
         (self.clock_error, self.clock) = ((0, 0.0), SimClock::default());
     }
@@ -120,10 +126,7 @@ impl Machine {
 
     /// Where peers reach the node. It changes whenever the node moves.
     pub(super) fn address(&self) -> String {
-        match self.moves {
-            0 => self.name.clone(),
-            moves => format!("{}-{moves}", self.name),
-        }
+        address(&self.config.name, self.moves)
     }
 
     /// Compares the recovered state with what was synced before the restart. Returns what is missing.

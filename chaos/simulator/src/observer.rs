@@ -1,7 +1,9 @@
 //! Notifies an observer of the externally visible events of a simulation, in the instant in which they happen.
 
 use record::{Event, Nanos};
+use tonic::Status;
 
+use super::node::{Request, Response};
 use super::simulation::Simulation;
 use super::world::World;
 
@@ -23,8 +25,21 @@ pub enum ObservedEvent<'a> {
 /// A callback for every visible event during the load, with its time.
 pub type EventCallback = Box<dyn Fn(ObservedEvent<'_>, Nanos)>;
 
+/// A message between a client or the operator and a node, as it is sent.
+#[derive(Debug, Clone, Copy)]
+pub enum Traffic<'a> {
+    /// To a node.
+    Request(&'a Request),
+    /// From a node.
+    Reply(Result<&'a Response, &'a Status>),
+}
+
+/// A callback for all [`Traffic`].
+pub type Tap = Box<dyn FnMut(Traffic<'_>)>;
+
 #[derive(Default)]
 pub(super) struct Observer {
+    tap: Option<Tap>,
     callback: Option<EventCallback>,
     /// How many events of the history the callback has received.
     events_notified: usize,
@@ -34,6 +49,12 @@ pub(super) struct Observer {
 }
 
 impl Observer {
+    pub(super) fn show(&mut self, traffic: Traffic<'_>) {
+        if let Some(tap) = &mut self.tap {
+            tap(traffic);
+        }
+    }
+
     /// Stops the notifications. No fault waits for anything after the load.
     pub(super) fn end(&mut self) {
         self.callback = None;
@@ -72,6 +93,11 @@ impl World {
 }
 
 impl Simulation {
+    /// From now on, `tap` sees every request and every reply.
+    pub fn tap(&mut self, tap: Tap) {
+        self.world.observer.tap = Some(tap);
+    }
+
     /// From now on, `callback` receives every visible event.
     pub fn observe(&mut self, callback: EventCallback) {
         self.world.observer.callback = Some(callback);

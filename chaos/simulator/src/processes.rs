@@ -1,4 +1,4 @@
-//! The life cycle of simulated processes: start, tick, disk writes, and every way to end.
+//! The life cycle of simulated processes: tick, disk writes, and every way to end.
 
 use std::time::Duration;
 
@@ -14,10 +14,9 @@ use super::node::{Actions, Node, consume};
 use super::observer::ObservedEvent;
 use super::oracle::{self, CheckFailure};
 use super::panics::in_node;
+use super::starts::START_TIME;
 use super::world::{ProcessEvent, SimEvent, World};
 
-/// A process starts after this time, or up to twice as much.
-const START_TIME: Nanos = 30_000_000;
 /// How often a node retries a write while its disk is full.
 const DISK_FULL_RETRY_INTERVAL: Nanos = 100_000_000;
 /// Upper bound for the duration of a snapshot, in writes.
@@ -63,11 +62,11 @@ impl World {
         done?.ok()
     }
 
-    fn note_panic(&mut self, node: usize, message: &str) {
+    pub(super) fn note_panic(&mut self, node: usize, message: &str) {
         self.note_crash(node, &format!("panicked: {message}"));
     }
 
-    fn note_crash(&mut self, node: usize, what: &str) {
+    pub(super) fn note_crash(&mut self, node: usize, what: &str) {
         let name = &self.machines[node].name;
         self.crashes.push(crate::Crash {
             node: Some(name.to_string()),
@@ -99,19 +98,15 @@ impl World {
                 self.send(node, to, message);
             }
         });
+        consume(&mut actions.writes, |(ticket, command)| {
+            self.oracle.responses.requested(ticket, &command)
+        });
         consume(&mut actions.applied, |(entry, digest)| {
             self.update_trace(digest);
             if let Err((check, sentence)) = self.oracle.check_applied(node, &entry, digest) {
                 self.report_violation(check, sentence);
             }
         });
-        if let Some(committed) = actions.stale.take() {
-            let sentence = format!(
-                "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
-                node + 1
-            );
-            self.report_violation(CheckName::FreshReads, sentence);
-        }
         if let Some(peer) = actions.starved.take() {
             let name = self.machine_of(peer).map(|peer| self.machines[peer].name.clone());
             let sentence = format!(
@@ -121,15 +116,7 @@ impl World {
             );
             self.report_violation(CheckName::LogKept, sentence);
         }
-        consume(&mut actions.replies, |(ticket, term, reply)| {
-            if let Err(sentence) = self.oracle.responses.answered(ticket, &reply) {
-                self.report_violation(CheckName::TrueAnswers, sentence);
-            }
-            self.send_response(node, ticket, term, reply);
-        });
-        consume(&mut actions.admin_replies, |(request, term, reply)| {
-            self.answer_operator(node, request, term, reply);
-        });
+        self.perform_for_clients(node, actions);
         consume(&mut actions.snapshots, |peer| self.send_snapshot(node, peer));
         if let Some(bytes) = actions.write.take() {
             self.write(node, bytes);
@@ -303,9 +290,6 @@ impl World {
             self.report_violation(check, sentence);
         }
         self.coverage.reigns = self.oracle.terms_led() as u64;
-        if leads.is_some() {
-            super::joining::request_change_too_early(self, node);
-        }
     }
 
     fn check_new_leader(&mut self, node: usize) -> Result<(), CheckFailure> {
@@ -339,6 +323,10 @@ impl World {
             ProcessEvent::Turn => {
                 self.machines[node].turn_scheduled = false;
                 self.with(node, Node::take_turn);
+            }
+            ProcessEvent::Deadline => {
+                self.machines[node].call_timer.fired(self.now);
+                self.with(node, Node::expire_calls);
             }
             ProcessEvent::Stopped => {
                 self.flush(node);
@@ -420,6 +408,7 @@ impl World {
         // A pending power loss happens now, even if the process ends for another reason: it must not hit the next process.
         if let Some(survives) = machine.power_failing.take() {
             machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
+            machine.has_lost_power = true;
         }
         machine.clear_faults();
         self.report_process_state(node, true);
@@ -430,7 +419,13 @@ impl World {
             }
         }
         let at = self.now + self.network.profile.delay;
-        for ticket in [self.clients.waiting_for(node), self.auxiliary.waiting_for(node)].concat() {
+        for ticket in [
+            self.clients.waiting_for(node),
+            self.auxiliary.waiting_for(node),
+            self.operations.waiting_for(node),
+        ]
+        .concat()
+        {
             self.queue.schedule(at, SimEvent::ConnectionLost { ticket });
         }
     }
@@ -493,48 +488,8 @@ impl World {
         self.end(node);
     }
 
-    pub(super) fn boot(&mut self, node: usize) {
-        let (seed, batches) = (self.rng.random(), self.batch_delay > 0);
-        let now = self.now;
-        let machine = &mut self.machines[node];
-        if machine.node.is_some() || machine.removed {
-            return;
-        }
-        machine.config.seed = seed;
-        machine.ended_by_disk = false;
-        machine.incarnation += 1;
-        machine.known_incarnations.push(machine.incarnation);
-        match in_node(|| Node::start(&machine.disk, machine.config.clone(), batches)) {
-            Ok(Ok((process, recovery))) => {
-                machine.node = Some(process);
-                machine.next_tick_at = Duration::from_nanos(machine.clock.read(now));
-                machine.noticed_damage = recovery.damaged || recovery.truncated || recovery.repaired;
-                let log_damaged = std::mem::take(&mut machine.log_damaged);
-                let is_unexpected = recovery.damaged && !log_damaged;
-                let missing = machine.check_recovered_state(log_damaged);
-                let name = machine.name.clone();
-                self.coverage.logs_cut += u64::from(recovery.truncated);
-                self.coverage.logs_damaged += u64::from(recovery.damaged);
-                self.report_process_state(node, false);
-                self.schedule_for(node, now, ProcessEvent::Tick);
-                if let Some(what) = missing {
-                    let sentence = format!("{name} lost synced data in a restart: {what}");
-                    self.report_violation(CheckName::DurablePromises, sentence);
-                }
-                if is_unexpected {
-                    self.note_crash(
-                        node,
-                        "found damaged entries in its log, although no fault damaged it",
-                    );
-                }
-            }
-            Err(panic) => self.note_panic(node, &panic),
-            Ok(Err(error)) => self.note_crash(node, &format!("failed to start: {error}")),
-        }
-    }
-
     /// Tells the sample log and the observer that a process has ended or started. Both cover only the initial members.
-    fn report_process_state(&mut self, node: usize, down: bool) {
+    pub(super) fn report_process_state(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
             self.notify(if down {
@@ -543,12 +498,6 @@ impl World {
                 ObservedEvent::Started(node)
             });
         }
-    }
-
-    /// Starts a process after a short delay.
-    pub(super) fn start(&mut self, node: usize) {
-        let at = self.now + START_TIME + self.rng.random_range(0..START_TIME);
-        self.queue.schedule(at, SimEvent::Boot { node });
     }
 
     /// The machine with this node id.

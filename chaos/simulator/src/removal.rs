@@ -3,141 +3,32 @@
 //! The machine keeps its number and its name, so clients, links and samples do not notice. The new member has another name in the
 //! cluster, because the store does not take a removed one again.
 
+use std::time::Duration;
+
+use engine::operator::{Change, Connections as _};
 use record::requests::Act;
-use record::{Evidence, NodeLog, NodeSample, Role, evidence_of, member_name};
-use server::raft::{Change, Configuration, NodeId, RoleKind, Term};
+use record::{Evidence, NodeLog, NodeSample, Role, evidence_of, member_name, neutral_evidence};
+use server::raft::NodeId;
 
 use super::disk::SimDisk;
-use super::joining::{leader, request_change, request_change_at};
-use super::observer::ObservedEvent;
+use super::operator::Task;
 use super::simulation::Simulation;
 use super::world::World;
 
-/// How far a removal has come.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    /// Every leader is asked until the member is gone.
-    Repeating,
-    /// The single request waits for this machine, whose process is paused.
-    Waiting(usize),
-    /// A leader of this term or a later one knows the outcome of the single request.
-    Asked(Term),
-    /// The member is gone, and its process still runs.
-    Removed,
-    /// The new node is to become a voter.
-    Joining,
-}
+/// The operator goes on until the run gives up on healing the fault.
+const PATIENCE: Duration = Duration::from_secs(3600);
 
+/// A removal in force, with the task of the operator. Each yields its evidence.
 pub(super) struct Removal {
-    number: usize,
+    node: usize,
     stage: Stage,
-    evidence: Vec<Evidence>,
 }
 
-impl Removal {
-    /// Makes the request that is due, and takes note if the member is gone.
-    pub(super) fn step(&mut self, world: &mut World) {
-        let (id, name) = (
-            world.machines[self.number].id,
-            world.machines[self.number].name.clone(),
-        );
-        let is_gone = committed_configuration(world, 0)
-            .is_some_and(|members| members.removed.iter().any(|gone| NodeId::of(gone) == id));
-        match self.stage {
-            Stage::Repeating | Stage::Asked(_) if is_gone => {
-                self.evidence
-                    .push(evidence_of(true, format!("{name} was removed")));
-                world.coverage.members_changed += 1;
-                world.notify(ObservedEvent::Membership(self.number));
-                world.samples.requests().end(&name, world.load_time(), true);
-                self.stage = Stage::Removed;
-            }
-            Stage::Repeating => request_change(world, &Change::Remove(id)),
-            Stage::Waiting(via) if !world.machines[via].paused => {
-                let core = world.machines[via].node.as_ref().map(|node| node.core());
-                let term = core
-                    .filter(|core| core.role() == RoleKind::Leader)
-                    .map(|core| core.term());
-                let is_begun = request_change_at(world, via, Change::Remove(id));
-                let how = match term {
-                    Some(term) if is_begun => format!("led term {term}, and began"),
-                    Some(term) => format!("led term {term}, and refused"),
-                    None => "did not lead when it was asked".to_owned(),
-                };
-                let what = format!("{} {how} to remove {name}", world.machines[via].name);
-                self.evidence.push(evidence_of(term.is_some(), what));
-                self.stage = Stage::Asked(term.unwrap_or(0));
-            }
-            _ => {}
-        }
-    }
-
-    /// Takes the next step to restore the size of the cluster. Returns whether it is restored.
-    fn heal(&mut self, world: &mut World) -> bool {
-        self.step(world);
-        let name = world.machines[self.number].name.clone();
-        match self.stage {
-            Stage::Repeating | Stage::Waiting(_) => false,
-            Stage::Asked(term) => {
-                let id = world.machines[self.number].id;
-                let stays = committed_configuration(world, term)
-                    .is_some_and(|members| members.members.contains_key(&id));
-                self.evidence
-                    .extend(stays.then(|| record::neutral_evidence(format!("{name} stayed a member"))));
-                stays
-            }
-            Stage::Removed => {
-                world.replace_member(self.number);
-                world
-                    .samples
-                    .requests()
-                    .begin(Act::Replacement, &name, world.load_time());
-                self.stage = Stage::Joining;
-                false
-            }
-            Stage::Joining => {
-                let machine = &world.machines[self.number];
-                let (id, member) = (machine.id, machine.config.name.clone());
-                let is_voter = committed_configuration(world, 0)
-                    .map(|members| members.members.get(&id).map(|member| member.voter));
-                match is_voter {
-                    None => {}
-                    Some(None) => {
-                        let address = member.clone();
-                        request_change(
-                            world,
-                            &Change::AddLearner {
-                                name: member,
-                                address,
-                            },
-                        );
-                    }
-                    Some(Some(false)) => request_change(world, &Change::Promote(id)),
-                    Some(Some(true)) => {
-                        let what = format!(
-                            "{member} has taken the place of {name} with an empty disk, and is a voter"
-                        );
-                        self.evidence.push(evidence_of(true, what));
-                        world.coverage.members_changed += 1;
-                        world.notify(ObservedEvent::Membership(self.number));
-                        world.samples.requests().end(&name, world.load_time(), true);
-                        return true;
-                    }
-                }
-                false
-            }
-        }
-    }
-}
-
-/// The members according to a leader of `term` or later, if no earlier change can still be committed.
-fn committed_configuration(world: &World, term: Term) -> Option<&Configuration> {
-    let (number, is_settled) = leader(world)?;
-    let core = world.machines[number].node.as_ref()?.core();
-    let knows = is_settled && core.has_committed_in_its_term() && core.term() >= term;
-    core.configuration()
-        .filter(|_| knows)
-        .map(|(_, configuration)| &**configuration)
+enum Stage {
+    /// The task also tells whether the member is gone.
+    Removing(Task<(Vec<Evidence>, bool)>),
+    /// The new node is to become a voter.
+    Joining(Task<Evidence>),
 }
 
 impl World {
@@ -172,6 +63,28 @@ impl World {
         });
         self.start(number);
     }
+
+    /// Lets the operator add the new node and make it a voter.
+    fn add_replacement(&mut self, node: usize) -> Task<Evidence> {
+        let (member, address, requests) = (
+            self.member(node),
+            self.machines[node].address(),
+            self.samples.requests().clone(),
+        );
+        requests.begin(Act::Replacement, &member.name, self.load_time());
+        self.operate(async move |operator, desk| {
+            let (name, own_name) = (&member.name, &member.own_name);
+            for change in [Change::Add(address), Change::Promote] {
+                while operator.make(own_name, &change, PATIENCE).await.is_err() {}
+            }
+            requests.end(name, desk.now(), true);
+            desk.note_change(node);
+            evidence_of(
+                true,
+                format!("{own_name} has taken the place of {name} with an empty disk, and is a voter"),
+            )
+        })
+    }
 }
 
 impl Simulation {
@@ -181,13 +94,43 @@ impl Simulation {
             let requests = self.world.samples.requests();
             requests.begin(Act::Removal, &self.name(node), self.now());
         }
-        let mut removal = Removal {
-            number: node,
-            stage: via.map_or(Stage::Repeating, Stage::Waiting),
-            evidence: Vec::new(),
+        let world = &mut self.world;
+        let (member, requests) = (world.member(node), world.samples.requests().clone());
+        let has_led = |via| {
+            world
+                .samples
+                .last_sample(via)
+                .is_some_and(|sample| sample.role == Role::Leader)
         };
-        removal.step(&mut self.world);
-        self.faults.removals.insert(number, removal);
+        let via = via.map(|via| (world.member(via), has_led(via)));
+        let task = world.operate(async move |operator, desk| {
+            let (name, mut evidence) = (&member.name, Vec::new());
+            let is_gone = match via {
+                Some((via, has_led)) => {
+                    evidence.push(operator.remove_once(&via, has_led, &member).await);
+                    operator.is_member(&member.own_name, PATIENCE).await == Some(false)
+                }
+                None => operator
+                    .make(&member.own_name, &Change::Remove, PATIENCE)
+                    .await
+                    .is_ok(),
+            };
+            evidence.push(if is_gone {
+                requests.end(name, desk.now(), true);
+                desk.note_change(node);
+                evidence_of(true, format!("{name} was removed"))
+            } else {
+                neutral_evidence(format!("{name} stayed a member"))
+            });
+            (evidence, is_gone)
+        });
+        self.faults.removals.insert(
+            number,
+            Removal {
+                node,
+                stage: Stage::Removing(task),
+            },
+        );
     }
 
     /// Replaces the member with a new node, if it was removed. Returns false while that is in progress.
@@ -195,11 +138,22 @@ impl Simulation {
         let Some(removal) = self.faults.removals.get_mut(&number) else {
             return true;
         };
-        let is_done = removal.heal(&mut self.world);
-        evidence.append(&mut removal.evidence);
-        if is_done {
-            self.faults.removals.remove(&number);
+        match &removal.stage {
+            Stage::Removing(task) => {
+                let Some((seen, is_gone)) = task.take() else {
+                    return false;
+                };
+                evidence.extend(seen);
+                if is_gone {
+                    self.world.replace_member(removal.node);
+                    removal.stage = Stage::Joining(self.world.add_replacement(removal.node));
+                    return false;
+                }
+            }
+            Stage::Joining(task) if task.has_ended() => evidence.extend(task.take()),
+            Stage::Joining(_) => return false,
         }
-        is_done
+        self.faults.removals.remove(&number);
+        true
     }
 }

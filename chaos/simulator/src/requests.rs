@@ -1,19 +1,22 @@
 //! Requests and responses between clients and nodes.
 
-use proto::raft::Consistency;
+use std::time::Duration;
+
+use engine::{auxiliary, operator};
+use prost::Message as _;
 use proxy::Stream;
 use record::{CheckName, Nanos, OutcomeKind};
-use server::raft::{Index, Term};
-use server::replica::Refusal;
-use server::simulation::{Failure, Query};
 use stores::outcome::Disposition;
+use tonic::Status;
 
 use super::auxiliary::Auxiliary;
-use super::clients::{ClientAction, Request};
+use super::clients::ClientAction;
 use super::network::Delivery;
-use super::node::{Reply, Ticket};
+use super::node::{Actions, Arrival, Reply, Request, Ticket, consume};
+use super::observer::Traffic;
+use super::operator::Operations;
 use super::oracle::Violation;
-use super::world::{MESSAGE_OVERHEAD_BYTES, SimEvent, World};
+use super::world::{MESSAGE_OVERHEAD_BYTES, ProcessEvent, SimEvent, World};
 
 impl World {
     pub(super) fn handle_client_event(&mut self, event: SimEvent) {
@@ -32,14 +35,30 @@ impl World {
                 ticket,
                 node,
                 request,
+                timeout,
                 committed,
-            } => return self.deliver_request(ticket, node, request, committed),
-            SimEvent::Response {
-                ticket,
-                node,
-                term,
-                reply,
-            } => self.deliver_response(ticket, node, term, reply, time),
+            } => {
+                let committed = committed.unwrap_or_else(|| self.oracle.last_committed());
+                return self.deliver_request(
+                    node,
+                    Arrival {
+                        ticket,
+                        timeout,
+                        committed,
+                    },
+                    *request,
+                );
+            }
+            SimEvent::Response { ticket, reply, .. } if Operations::owns(ticket) => {
+                return self.deliver_to_operator(ticket, reply);
+            }
+            SimEvent::Response { ticket, node, reply } => self.deliver_response(ticket, node, reply, time),
+            SimEvent::Refused { ticket } if Operations::owns(ticket) => {
+                return self.deliver_to_operator(ticket, Err(operator::not_sent("connection refused")));
+            }
+            SimEvent::ConnectionLost { ticket } if Operations::owns(ticket) => {
+                return self.deliver_to_operator(ticket, Err(Status::unavailable("connection lost")));
+            }
             SimEvent::AuxiliaryTimer(client) => return self.wake_auxiliary(client),
             SimEvent::AuxiliaryResponse { ticket, .. } => return self.deliver_to_auxiliary(ticket),
             SimEvent::Refused { ticket } | SimEvent::ConnectionLost { ticket } if Auxiliary::owns(ticket) => {
@@ -72,7 +91,10 @@ impl World {
     pub(super) fn run_client_actions(&mut self, mut client_actions: Vec<ClientAction>) {
         for action in client_actions.drain(..) {
             match action {
-                ClientAction::Send(ticket, node, request) => self.send_request(ticket, node, request),
+                ClientAction::Send(ticket, node, request, deadline) => {
+                    let timeout = Duration::from_nanos(deadline.saturating_sub(self.load_time()));
+                    self.send_request(ticket, node, request, timeout);
+                }
                 ClientAction::Backoff(ticket, pause) => {
                     self.queue.schedule(self.now + pause, SimEvent::Retry { ticket })
                 }
@@ -112,110 +134,111 @@ impl World {
         self.events_checked = self.clients.events.len();
     }
 
-    pub(super) fn send_request(&mut self, ticket: Ticket, node: usize, request: Request) {
-        let wire = self.network.find(None, node);
-        let bytes = match &request {
-            Request::Write(payload) => payload.len() + MESSAGE_OVERHEAD_BYTES,
-            _ => MESSAGE_OVERHEAD_BYTES,
-        };
-        if self.machines[node].node.is_none() || !self.network.is_open(wire) {
+    /// Sends a request with this `grpc-timeout`. Those of the operator bypass the link of the clients.
+    pub(super) fn send_request(&mut self, ticket: Ticket, node: usize, request: Request, timeout: Duration) {
+        self.observer.show(Traffic::Request(&request));
+        let (wire, is_direct) = (self.network.find(None, node), Operations::owns(ticket));
+        if self.machines[node].node.is_none() || !(is_direct || self.network.is_open(wire)) {
             let at = self.now + 2 * self.network.profile.delay;
             return self.queue.schedule(at, SimEvent::Refused { ticket });
         }
+        let bytes = match &request {
+            Request::Client(auxiliary::Request::Put(put)) => put.encoded_len(),
+            Request::Client(auxiliary::Request::CompareAndSwap(swap)) => swap.encoded_len(),
+            Request::Batch(operation) => operation.encoded_len(),
+            _ => 0,
+        };
         let arrival = SimEvent::Request {
             ticket,
             node,
-            request,
+            request: Box::new(request),
+            timeout,
             committed: None,
         };
-        self.transmit(ticket, wire, Stream::Upstream, bytes, arrival);
+        self.transmit(
+            ticket,
+            wire,
+            Stream::Upstream,
+            bytes + MESSAGE_OVERHEAD_BYTES,
+            arrival,
+        );
     }
 
-    /// `committed` is what was committed when the request arrived at the machine, if its process has not read it at once.
-    fn deliver_request(&mut self, ticket: Ticket, node: usize, request: Request, committed: Option<Index>) {
+    fn deliver_request(&mut self, node: usize, arrival: Arrival, request: Request) {
+        let ticket = arrival.ticket;
         if self.machines[node].node.is_none() {
             let at = self.now + self.network.profile.delay;
             return self.queue.schedule(at, SimEvent::ConnectionLost { ticket });
         }
-        let committed = committed.unwrap_or_else(|| self.oracle.last_committed());
-        match &request {
-            Request::Write(payload) => self.oracle.responses.requested(ticket, payload),
-            // The client has closed the stream already.
-            Request::Watch(_) if !self.auxiliary.is_awaited(ticket) => return,
-            _ => {}
+        // The client may have closed the stream already.
+        if !matches!(request, Request::Client(auxiliary::Request::Watch(_)))
+            || self.auxiliary.is_awaited(ticket)
+        {
+            self.with(node, |node, actions| node.call(arrival, request, actions));
         }
-        self.with(node, |node, actions| {
-            let (query, consistency) = match request {
-                Request::Write(payload) => return node.write(ticket, payload, actions),
-                Request::Watch(watch) => return node.watch(ticket, watch, actions),
-                Request::Read(key) => (Query::Key(String::from(&*key)), Consistency::Lease),
-                Request::StaleRead(key) => (Query::Key(String::from(&*key)), Consistency::Stale),
-                Request::Query(query, consistency) => (*query, consistency),
-            };
-            node.read(ticket, query, consistency, committed, actions);
-        });
     }
 
     fn deliver_response(
         &mut self,
         ticket: Ticket,
         node: usize,
-        term: Term,
         reply: Reply,
         time: Nanos,
     ) -> Option<ClientAction> {
-        let leader = match &reply {
-            Reply::Refused(Refusal::NotLeader(Some(leader))) | Reply::Replaced(Some(leader)) => {
-                self.machine_of(*leader)
-            }
-            _ => None,
-        };
-        if self.clients.is_of_group(ticket)
-            && let Some(error) = self.disposition_of(&reply, term)
-        {
-            let leader = leader.filter(|_| error == Disposition::Redirect);
-            return self.clients.failed_in_group(ticket, error, leader, time);
-        }
-        let action = self.clients.answered(ticket, node, term, reply, leader, time);
+        let action = self.clients.answered(ticket, node, reply, time);
         if let Some(expired) = self.clients.expired.take() {
             self.report_violation(CheckName::ExactlyOnce, expired);
         }
         action
     }
 
-    fn disposition_of(&mut self, reply: &Reply, term: Term) -> Option<Disposition> {
-        let mut known = std::mem::take(&mut self.dispositions);
-        let disposition = known.of(reply, || self.failure_of(reply, term));
-        self.dispositions = known;
-        disposition
-    }
-
-    /// The failure that the server reports for a reply in this term, if any.
-    pub(super) fn failure_of(&self, reply: &Reply, term: Term) -> Option<Failure> {
-        match reply {
-            Reply::Refused(refusal) => Some(Failure::refused(*refusal, term, |leader| {
-                let name = self.machine_of(leader).map(|node| self.clients.node_name(node));
-                (name.unwrap_or_else(|| leader.to_string()), String::new())
-            })),
-            Reply::Replaced(_) => Some(Failure::Replaced { term }),
-            Reply::Unknown => Some(Failure::LeadershipLost { term }),
-            Reply::Applied(_) | Reply::Found(_) | Reply::Watching | Reply::Changes(_) => None,
+    /// Checks and sends what a node has answered in a step, and sets the timer of its calls.
+    pub(super) fn perform_for_clients(&mut self, node: usize, actions: &mut Actions) {
+        if let Some(committed) = actions.stale.take() {
+            let sentence = format!(
+                "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
+                node + 1
+            );
+            self.report_violation(CheckName::FreshReads, sentence);
+        }
+        if std::mem::take(&mut actions.changed_too_early) {
+            let sentence = format!(
+                "n{} begins a membership change before the previous one is safe",
+                node + 1
+            );
+            self.report_violation(CheckName::Membership, sentence);
+        }
+        consume(&mut actions.ended_writes, |(ticket, is_refused)| {
+            if let Err(sentence) = self.oracle.responses.answered(ticket, is_refused) {
+                self.report_violation(CheckName::TrueAnswers, sentence);
+            }
+        });
+        consume(&mut actions.replies, |(ticket, reply)| {
+            self.send_response(node, ticket, reply)
+        });
+        if let Some(time) = actions.deadline.take().map(|time| time.max(self.now))
+            && self.machines[node].call_timer.set(time)
+        {
+            self.schedule_for(node, time, ProcessEvent::Deadline);
         }
     }
 
-    pub(super) fn send_response(&mut self, node: usize, ticket: Ticket, term: Term, reply: Reply) {
+    fn send_response(&mut self, node: usize, ticket: Ticket, reply: Reply) {
+        self.observer.show(Traffic::Reply(reply.as_deref()));
         if Auxiliary::owns(ticket) {
-            return self.send_to_auxiliary(node, ticket, term, reply);
+            return self.send_to_auxiliary(node, ticket, reply);
         }
-        let wire = self.network.find(None, node);
-        let arrival = SimEvent::Response {
+        let (wire, arrival) = (
+            self.network.find(None, node),
+            SimEvent::Response { ticket, node, reply },
+        );
+        self.transmit(
             ticket,
-            node,
-            term,
-            reply,
-        };
-        let bytes = 2 * MESSAGE_OVERHEAD_BYTES;
-        self.transmit(ticket, wire, Stream::Downstream, bytes, arrival);
+            wire,
+            Stream::Downstream,
+            2 * MESSAGE_OVERHEAD_BYTES,
+            arrival,
+        );
     }
 
     /// Sends a request or its response over the link of the clients. Returns whether it is going to arrive.
@@ -227,6 +250,11 @@ impl World {
         bytes: usize,
         arrival: SimEvent,
     ) -> bool {
+        if Operations::owns(ticket) {
+            self.queue
+                .schedule(self.now + self.network.profile.delay, arrival);
+            return true;
+        }
         let (now, rng) = (self.now, &mut self.rng);
         let delivery = self.network.send(wire, stream, bytes, 0, now, rng);
         match delivery {

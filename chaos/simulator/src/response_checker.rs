@@ -7,7 +7,7 @@ use bytes::Bytes;
 use foldhash::quality::FixedState;
 use server::raft::{Entry, EntryKind, Index};
 
-use super::node::{Reply, Ticket};
+use super::node::Ticket;
 
 /// Attempts to send the same write. Retries have the same payload.
 #[derive(Debug, Default)]
@@ -38,8 +38,7 @@ impl ResponseChecker {
     }
 
     /// A node has responded. Fails if it refused a write that was applied.
-    pub(super) fn answered(&mut self, ticket: Ticket, reply: &Reply) -> Result<(), String> {
-        let is_refused = matches!(reply, Reply::Refused(_) | Reply::Replaced(_));
+    pub(super) fn answered(&mut self, ticket: Ticket, is_refused: bool) -> Result<(), String> {
         let write = self.waiting.remove(&ticket).filter(|_| is_refused);
         let Some(attempts) = write.and_then(|write| self.attempts.get_mut(&write)) else {
             return Ok(());
@@ -78,8 +77,6 @@ fn applied_too_often(index: Index) -> String {
 
 #[cfg(test)]
 mod tests {
-    use server::replica::Refusal;
-
     use super::*;
 
     fn entry(index: Index, payload: &'static str) -> Entry {
@@ -94,7 +91,7 @@ mod tests {
     fn refused_writes_must_not_be_applied_and_no_write_twice() {
         let mut checker = ResponseChecker::default();
         checker.requested(1, &"lost".into());
-        assert_eq!(checker.answered(1, &Reply::Unknown), Ok(()));
+        assert_eq!(checker.answered(1, false), Ok(()));
         checker.requested(2, &"lost".into());
         assert_eq!(checker.applied(&entry(1, "lost")), Ok(()));
         assert_eq!(
@@ -104,11 +101,11 @@ mod tests {
         );
         assert!(checker.applied(&entry(3, "lost")).is_err());
         checker.requested(3, &"refused".into());
-        assert_eq!(checker.answered(3, &Reply::Refused(Refusal::Overloaded)), Ok(()));
+        assert_eq!(checker.answered(3, true), Ok(()));
         assert!(checker.applied(&entry(4, "refused")).is_err());
         checker.requested(4, &"done".into());
         assert_eq!(checker.applied(&entry(5, "done")), Ok(()));
-        assert!(checker.answered(4, &Reply::Replaced(None)).is_err());
+        assert!(checker.answered(4, true).is_err());
         assert_eq!(checker.applied(&entry(6, "internal command")), Ok(()));
     }
 }

@@ -1,24 +1,15 @@
 //! Sessions of the simulated clients. A write in a session takes effect only once, so it can be retried until its outcome is known.
 
-use proto::storage::Stamp;
-use server::kv::{Applied, Reply};
+use proto::raft::Stamp;
 
 /// Idle sessions: the id of each, and the last sequence number that was used.
 #[derive(Debug, Default)]
 pub(super) struct Sessions(Vec<(u64, u64)>);
 
 impl Sessions {
-    /// Adds a session that a command has opened. Returns how the store refused a write in one, which is a violation.
-    pub(super) fn applied(&mut self, Applied { index, reply }: &Applied) -> Option<String> {
-        match reply {
-            Reply::SessionOpened => self.0.push((*index, 0)),
-            Reply::SessionExpired | Reply::ReplyForgotten | Reply::SequenceTooFar => {
-                let refused = format!("a write in an open session was refused at entry {index}: {reply:?}");
-                return Some(refused);
-            }
-            _ => {}
-        }
-        None
+    /// Adds a session that was opened.
+    pub(super) fn add(&mut self, id: u64) {
+        self.0.push((id, 0));
     }
 
     /// Takes a session for the next write, which has it to itself until it ends. Returns nothing if none is idle.

@@ -1,12 +1,14 @@
 //! One run from the first election to the final reads.
 
+use std::convert::Infallible;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use checker::IndexOrder;
-use engine::auxiliary::AuxiliaryConfig;
+use engine::auxiliary::{Arguments, AuxiliaryConfig};
 use engine::groups::{Group, ShapeControl};
+use engine::operator::Routine;
 use engine::run::LoadConfig;
 use record::answers::Answer;
 use record::percentiles::Latencies;
@@ -19,6 +21,7 @@ use super::clients::Clients;
 use super::coverage::Coverage;
 use super::faults::ActiveFaults;
 use super::message_log::MessageLog;
+use super::operator::Task;
 use super::panics::silence_node_panics;
 use super::settings::Settings;
 use super::world::{SimEvent, World};
@@ -32,8 +35,6 @@ const STARTUP_ELECTIONS: u32 = 30;
 const DRAIN_TIMEOUT: Nanos = 5 * SECOND;
 /// Time for each of the final steps: to read all keys, to write once more, and to let the nodes converge.
 const FINAL_CHECK_TIMEOUT: Nanos = 15 * SECOND;
-/// How often joining and leaving nodes request their next membership change.
-const MEMBERSHIP_INTERVAL: Nanos = SECOND / 20;
 
 /// What is simulated.
 pub struct Setup {
@@ -51,6 +52,8 @@ pub struct Setup {
     pub reads_at_every_node: bool,
     /// The watches, scans and sessions beside the load.
     pub auxiliary: AuxiliaryConfig,
+    /// What the operator does on its own during the load, if anything.
+    pub routine: Option<Routine>,
     /// Clients read the local state of any node.
     pub stale_reads: bool,
     /// Responses are checked for freshness as they arrive.
@@ -74,6 +77,9 @@ pub struct Simulation {
     pub(super) world: World,
     pub(super) faults: ActiveFaults,
     interrupt: Option<Box<dyn Fn() -> bool>>,
+    routine: Option<Routine>,
+    /// The task of that routine, while the load lasts.
+    busy_operator: Option<Task<Infallible>>,
     reads_at_every_node: bool,
     ended: Nanos,
     final_reads_from: Option<Nanos>,
@@ -160,12 +166,18 @@ impl Simulation {
             setup.seed,
             setup.clocks_are_right,
         );
+        if let Arguments::Varied { value_bytes_max } = setup.auxiliary.arguments {
+            // A compare-and-swap has two values.
+            world.vary(2 * value_bytes_max as usize + setup.load.workload.key_size.unwrap_or(0));
+        }
         world.keep_going = setup.keep_going;
         world.message_log = setup.logs_messages.then(MessageLog::default);
         Simulation {
             world,
             faults: ActiveFaults::default(),
             interrupt: setup.interrupt,
+            routine: setup.routine,
+            busy_operator: None,
             reads_at_every_node: setup.reads_at_every_node,
             ended: 0,
             final_reads_from: None,
@@ -184,6 +196,9 @@ impl Simulation {
             world.run_until(world.now + SECOND / 20);
             if world.has_ready_leader() {
                 world.start_load();
+                self.busy_operator = self.routine.take().map(|routine| {
+                    world.operate(async move |operator, _| operator.keep_busy(&routine).await)
+                });
                 return true;
             }
         }
@@ -214,7 +229,14 @@ impl Simulation {
     pub fn end_load(&mut self, length: Duration) -> bool {
         self.run_until(length.as_nanos() as Nanos);
         self.world.clients.drop_backlog();
+        self.stop_routine();
         self.interrupt.take().is_some_and(|interrupt| interrupt())
+    }
+
+    fn stop_routine(&mut self) {
+        if self.busy_operator.take().is_some() {
+            self.world.poll_operator();
+        }
     }
 
     /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes. Returns whether the last write
@@ -278,7 +300,8 @@ impl Simulation {
     }
 
     /// Ends the simulation.
-    pub fn finish(self) -> Observed {
+    pub fn finish(mut self) -> Observed {
+        self.stop_routine();
         let mut world = self.world;
         Observed {
             events: world.take_events(),
@@ -316,25 +339,11 @@ impl Simulation {
         self.interrupt.as_ref().is_some_and(|interrupt| interrupt())
     }
 
-    /// Runs the simulation up to `until` on the clock of the world, including membership changes in progress.
+    /// Runs the simulation up to `until` on the clock of the world.
     pub(super) fn advance(&mut self, until: Nanos) {
-        while self.world.now < until && self.world.violation.is_none() && !self.is_interrupted() {
-            if self.world.observer.has_stopped {
-                return;
-            }
-            let joining_nodes = &mut self.faults.joining_nodes;
-            let step = if joining_nodes.is_empty() && self.faults.removals.is_empty() {
-                SECOND
-            } else {
-                MEMBERSHIP_INTERVAL
-            };
-            self.world.run_until((self.world.now + step).min(until));
-            for joining_node in joining_nodes.values_mut() {
-                joining_node.step(&mut self.world);
-            }
-            for removal in self.faults.removals.values_mut() {
-                removal.step(&mut self.world);
-            }
+        let is_over = |world: &World| world.violation.is_some() || world.observer.has_stopped;
+        while self.world.now < until && !is_over(&self.world) && !self.is_interrupted() {
+            self.world.run_until((self.world.now + SECOND).min(until));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::auxiliary::{AuxiliaryClient, Request, Response, timed_out};
+use engine::auxiliary::{AuxiliaryClient, Report, Request, Response, report_opening, timed_out};
 use record::Event;
 use tonic::Status;
 
@@ -11,9 +11,18 @@ use super::simulation::Simulation;
 impl Simulation {
     /// Sends a request to a node, once, and runs until there is a result. That of a watch is its first message.
     pub fn call(&mut self, node: usize, request: Request, timeout: Duration) -> Result<Response, Status> {
+        let opens_session = matches!(request, Request::OpenSession(_));
         let client = AuxiliaryClient::single_call(node, request, timeout);
-        let result = self.world.run_single_call(client);
-        result.unwrap_or_else(|| Err(timed_out()))
+        let result = self
+            .world
+            .run_single_call(client)
+            .unwrap_or_else(|| Err(timed_out()));
+        if opens_session
+            && let Some(Report::Answer(answer)) = report_opening(&result, "", &self.name(node), self.now())
+        {
+            self.world.auxiliary.answers.push(answer);
+        }
+        result
     }
 
     /// Appends an event to the history, with the current time.

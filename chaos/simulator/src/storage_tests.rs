@@ -85,6 +85,7 @@ fn start(plan: &Plan, seed: u64) -> Simulation {
             seed,
             arguments: Arguments::Fixed,
         },
+        routine: None,
         stale_reads: false,
         checks_index_order: true,
         clocks_are_right: true,

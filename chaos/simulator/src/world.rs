@@ -8,6 +8,7 @@ use checker::IndexOrder;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use record::answers::Answer;
 use record::sample_log::{SAMPLE_INTERVAL, SampleLog};
 use record::{CheckName, Event, Nanos, NodeSample, Role};
 use server::faults::Loss;
@@ -15,7 +16,7 @@ use server::raft::{Epoch, HardState, Index, Message, NodeId, Term};
 use server::snapshot::Stored;
 
 use super::auxiliary::Auxiliary;
-use super::clients::{ClientAction, Clients, Dispositions, Request};
+use super::clients::{ClientAction, Clients};
 use super::clock::SimClock;
 use super::coverage::Coverage;
 use super::disk::SimDisk;
@@ -24,8 +25,9 @@ use super::event_queue::EventQueue;
 use super::machine::Machine;
 use super::message_log::MessageLog;
 use super::network::{Network, NetworkProfile};
-use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
+use super::node::{Actions, Node, NodeConfig, Reply, Request, Ticket};
 use super::observer::Observer;
+use super::operator::Operations;
 use super::oracle::{Oracle, Violation};
 use super::settings::Settings;
 use super::timer::Timer;
@@ -36,10 +38,10 @@ const EVENTS_PER_SECOND_MAX: u32 = 300_000;
 const EVENTS_PER_REQUEST: u32 = 50;
 /// Samples between two updates of the leader that client groups follow: as seldom as in real runs.
 const SAMPLES_PER_LEADER_UPDATE: u64 = 2;
-/// How often the operator asks for the members.
-const SAMPLES_PER_LIST_OF_MEMBERS: u64 = 10;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
+/// The share of the runs with varied arguments whose load uses batch streams.
+const BATCH_SHARE: f64 = 0.25;
 /// Size of a message without its entries.
 pub(super) const MESSAGE_OVERHEAD_BYTES: usize = 48;
 
@@ -76,14 +78,14 @@ pub(super) enum SimEvent {
     Request {
         ticket: Ticket,
         node: usize,
-        request: Request,
+        request: Box<Request>,
+        timeout: Duration,
         /// The last entry that was committed when the request arrived, if it has to wait for a paused process.
         committed: Option<Index>,
     },
     Response {
         ticket: Ticket,
         node: usize,
-        term: Term,
         reply: Reply,
     },
     /// The next response to this call of an auxiliary client.
@@ -93,6 +95,8 @@ pub(super) enum SimEvent {
     },
     /// The step of this auxiliary client may be over.
     AuxiliaryTimer(usize),
+    /// A pause or the time limit of a call of the operator is over.
+    OperatorTimer,
     /// The connection was refused, so nothing was executed.
     Refused {
         ticket: Ticket,
@@ -122,6 +126,8 @@ pub(super) enum ProcessEvent {
     PeerDown(NodeId, Epoch),
     /// The process handles its batched input: one iteration of its event loop.
     Turn,
+    /// The deadline of a call may have passed.
+    Deadline,
     /// The process has finished its shutdown.
     Stopped,
     /// The power goes off even if nothing was synced meanwhile.
@@ -140,7 +146,7 @@ pub(super) struct World {
     /// Messages on blocked links, each with its wire.
     pub(super) held_messages: Vec<(usize, SimEvent)>,
     pub(super) clients: Clients,
-    pub(super) dispositions: Dispositions,
+    pub(super) operations: Operations,
     pub(super) auxiliary: Auxiliary,
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
@@ -160,6 +166,8 @@ pub(super) struct World {
     pub(super) coverage: Coverage,
     /// How long a node batches its input; zero if it handles every input at once.
     pub(super) batch_delay: Nanos,
+    /// Whether the power may fail again while a node starts.
+    pub(super) interrupts_starts: bool,
     /// Minimum duration of a disk write.
     pub(super) sync_latency: Nanos,
     pub(super) crashes: Vec<crate::Crash>,
@@ -200,7 +208,7 @@ impl World {
             held_messages: Vec::new(),
             machines: Vec::new(),
             clients,
-            dispositions: Dispositions::default(),
+            operations: Operations::new(samples.requests().clone(), seed),
             auxiliary,
             samples,
             sampling: false,
@@ -214,6 +222,7 @@ impl World {
             ignored: None,
             coverage: Coverage::default(),
             batch_delay,
+            interrupts_starts: false,
             sync_latency,
             crashes: Vec::new(),
             message_log: None,
@@ -228,10 +237,27 @@ impl World {
         if let Some(settings) = settings {
             config.apply(settings);
         }
+        world.clients.has_leases = config.core.lease_ms > 0;
         for number in 1..=nodes {
             world.add_machine(&format!("n{number}"), &config);
         }
         world
+    }
+
+    /// Before the start: draws small limits and the form of the load's requests, and lets starts be interrupted. An operation of the load
+    /// has up to `operation_bytes`.
+    pub(super) fn vary(&mut self, operation_bytes: usize) {
+        let mut config = self.machines[0].config.clone();
+        let limits = config.draw_limits(operation_bytes, self.clients.has_groups(), &mut self.rng);
+        self.auxiliary.answers.push(Answer::Limits(limits));
+        for machine in &mut self.machines {
+            machine.config = NodeConfig {
+                name: Arc::clone(&machine.config.name),
+                ..config.clone()
+            };
+        }
+        self.clients.uses_batches = self.rng.random_bool(BATCH_SHARE);
+        self.interrupts_starts = true;
     }
 
     /// Adds a machine and schedules the start of its first process.
@@ -274,6 +300,8 @@ impl World {
             removed: false,
             next_tick_at: Duration::ZERO,
             turn_scheduled: false,
+            call_timer: Timer::default(),
+            has_lost_power: false,
             power_failing: None,
             power_loss: Loss::default(),
         });
@@ -392,6 +420,7 @@ impl World {
             }
             SimEvent::Boot { node } => self.boot(node),
             SimEvent::Poll => self.poll_nodes(),
+            SimEvent::OperatorTimer => self.poll_operator(),
             client_event => self.handle_client_event(client_event),
         }
     }
@@ -436,8 +465,15 @@ impl World {
         if !self.sampling {
             return;
         }
-        super::joining::request_change_at_deposed_leaders(self);
         self.propose_new_addresses();
+        self.sample_nodes();
+        if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
+            self.clients.follow_leader(self.samples.leader());
+        }
+        self.observer.check_stop();
+    }
+
+    pub(super) fn sample_nodes(&mut self) {
         let time = self.load_time();
         let compared = self.samples.comparison(time);
         for number in 0..self.machines.len().min(self.clients.nodes) {
@@ -449,13 +485,6 @@ impl World {
                 self.report_violation(check, sentence);
             }
         }
-        if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
-            self.clients.follow_leader(self.samples.leader());
-        }
-        if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LIST_OF_MEMBERS) {
-            self.list_members();
-        }
-        self.observer.check_stop();
     }
 
     pub(super) fn sample(&self, number: usize, time: Nanos, compared: u64) -> NodeSample {

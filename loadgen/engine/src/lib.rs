@@ -10,6 +10,7 @@ pub mod groups;
 pub mod history;
 mod known_keys;
 pub mod merge;
+pub mod operator;
 pub mod pacer;
 pub mod preflight;
 pub mod preload;

@@ -1,5 +1,6 @@
 //! `answers.jsonl`: what a store has answered beyond the history and the [observations](crate::Observation).
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
@@ -9,8 +10,8 @@ use crate::{Nanos, ScanAnswer, WatchMessage};
 /// Name of the answers in a run folder.
 pub const ANSWERS_FILE: &str = "answers.jsonl";
 
-/// A refusal is recorded once if it is repeated within this many calls.
-const REPEATS_COMPARED: usize = 8;
+/// In [`Answer::Limits`]: the most open sessions.
+pub const SESSIONS_LIMIT: &str = "sessions";
 
 /// One answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +31,8 @@ pub enum Answer {
     Refusal(Refusal),
     /// A request of an operator, with its response.
     Operator(OperatorCall),
+    /// The limits of the store that were smaller than usual, by name. They say which evictions are right.
+    Limits(BTreeMap<String, u64>),
 }
 
 /// The beginning of a short watch.
@@ -86,6 +89,8 @@ pub struct SessionAnswer {
 pub enum SessionReply {
     /// The session is open.
     Opened,
+    /// A request to open a session has failed, and may still take effect. It has no session id.
+    MaybeOpened,
     /// The only request to close the session has succeeded.
     Closed {
         /// Whether it was open.
@@ -173,8 +178,38 @@ pub struct OperatorCall {
     pub begun: Nanos,
     /// What was requested.
     pub request: OperatorRequest,
+    /// The index of the configuration on which a change depends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<u64>,
+    /// Why the request must be refused, by what the operator had been told before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invalid: Option<Invalid>,
     /// The response.
     pub reply: OperatorReply,
+}
+
+/// Why a request of an operator must be refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Invalid {
+    /// It depends on a configuration that a later change has replaced.
+    Outdated,
+    /// The node has been a member.
+    WasAdded,
+    /// The node was removed.
+    WasRemoved,
+    /// The node has been a voter.
+    WasPromoted,
+    /// Nobody has asked to add the node.
+    Stranger,
+    /// The only request to add the node has failed, and a later leader has listed the members without it.
+    NotAdded,
+    /// Nobody has asked to promote the node.
+    Learner,
+    /// In the configuration on which the request depends, the node is the only voter.
+    LastVoter,
+    /// In that configuration, the node has this address already.
+    SameAddress,
 }
 
 /// What an operator requests.
@@ -187,7 +222,9 @@ pub enum OperatorRequest {
     Promote(String),
     /// Remove this member.
     Remove(String),
-    /// Transfer leadership to this member.
+    /// Give this member that address.
+    Move(String, String),
+    /// Transfer leadership to this member; to any if the name is empty.
     Transfer(String),
     /// Take a snapshot.
     Snapshot,
@@ -236,49 +273,77 @@ pub enum OperatorResult {
         voters: Vec<String>,
         /// The other members.
         others: Vec<String>,
+        /// The addresses of those others.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        addresses: BTreeMap<String, String>,
+        /// The index of the configuration, if it is committed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        committed: Option<u64>,
     },
 }
 
 /// The calls of operators so far. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct OperatorLog(Arc<Mutex<Vec<OperatorCall>>>);
+pub struct OperatorLog(Arc<Mutex<Calls>>);
+
+#[derive(Debug, Default)]
+struct Calls {
+    asked: usize,
+    by_number: BTreeMap<usize, OperatorCall>,
+    /// The requests of which a refusal is recorded.
+    refused: Vec<(OperatorRequest, Option<Invalid>)>,
+}
 
 impl OperatorLog {
-    /// Records a request before it is sent, and returns its number.
-    pub fn ask(&self, request: OperatorRequest, now: Nanos) -> usize {
+    /// Records a call before it is sent, and returns its number.
+    pub fn ask(&self, call: OperatorCall) -> usize {
         let mut calls = self.lock();
-        calls.push(OperatorCall {
-            begun: now,
-            request,
-            reply: OperatorReply::Unknown,
-        });
-        calls.len() - 1
+        calls.asked += 1;
+        let number = calls.asked;
+        calls.by_number.insert(number, call);
+        number
     }
 
-    /// Records the only response to the request with this number.
+    /// Records the only response to the call with this number. Of the refusals of one request, only the first is kept.
     pub fn answer(&self, number: usize, reply: OperatorReply) {
         let mut calls = self.lock();
-        calls[number].reply = reply;
-        let (earlier, [call]) = calls.split_at(number) else {
+        let Some(call) = calls.by_number.remove(&number) else {
             return;
         };
-        let is_same = |other: &OperatorCall| other.request == call.request && other.reply == call.reply;
-        if call.reply == OperatorReply::Refused && earlier.iter().rev().take(REPEATS_COMPARED).any(is_same) {
-            calls.pop();
+        if reply == OperatorReply::Refused {
+            let is_same = |(request, invalid): &(_, _)| *request == call.request && *invalid == call.invalid;
+            if calls.refused.iter().rev().any(is_same) {
+                return;
+            }
+            calls.refused.push((call.request.clone(), call.invalid));
         }
-    }
-
-    /// Whether nothing was requested yet.
-    pub fn is_empty(&self) -> bool {
-        self.lock().is_empty()
+        calls.by_number.insert(number, OperatorCall { reply, ..call });
     }
 
     /// All calls, in the order of their requests.
     pub fn answers(&self) -> Vec<Answer> {
-        self.lock().iter().cloned().map(Answer::Operator).collect()
+        self.lock()
+            .by_number
+            .values()
+            .cloned()
+            .map(Answer::Operator)
+            .collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<OperatorCall>> {
+    fn lock(&self) -> MutexGuard<'_, Calls> {
         self.0.lock().expect("no thread panics while it holds the lock")
+    }
+}
+
+impl OperatorCall {
+    /// A valid request without a condition, which has no response yet.
+    pub fn of(request: OperatorRequest, begun: Nanos) -> OperatorCall {
+        OperatorCall {
+            begun,
+            request,
+            expected: None,
+            invalid: None,
+            reply: OperatorReply::Unknown,
+        }
     }
 }

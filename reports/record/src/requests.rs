@@ -14,6 +14,8 @@ pub enum Act {
     Snapshot,
     /// Add the node as a member.
     Join,
+    /// Give the node another address.
+    Move,
     /// Promote the node to a voter.
     Promotion,
     /// Remove the node from the cluster.

@@ -50,7 +50,15 @@ fn document(judged: &JudgedRun<'_>) -> String {
     text += &verdict_view.leading.as_ref().map(finding).unwrap_or_default();
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
     let notes = verdict_view.statements.iter().cloned().chain(view::notes(run));
-    for note in notes.chain(store.map(|store| format!("The store: {store}."))) {
+    let drawn = run
+        .manifest
+        .as_ref()
+        .and_then(view::drawn_by)
+        .map(|by| format!("The episodes were {by}."));
+    for note in notes
+        .chain(store.map(|store| format!("The store: {store}.")))
+        .chain(drawn)
+    {
         text += &format!("- {}\n", escaped(&note));
     }
     let numbers = view::key_numbers(judged, Traffic::of(run).as_ref());

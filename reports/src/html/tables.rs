@@ -285,6 +285,8 @@ pub(super) fn environment(manifest: &Manifest) -> Markup {
     });
     let rows: Vec<(&str, String)> = [
         ("store", manifest.store_with_lacks()),
+        ("small limits", view::small_limits(manifest)),
+        ("episodes", view::drawn_by(manifest)),
         ("seed", Some(manifest.seed.to_string())),
         ("started", Some(manifest.started_at.clone())),
         (

@@ -406,6 +406,21 @@ fn fault_numbers(judged: &JudgedRun<'_>, faults: &[FaultWindow]) -> Vec<KeyNumbe
     numbers
 }
 
+/// The generator that has drawn the episodes of a run, if one has.
+pub(crate) fn drawn_by(manifest: &record::Manifest) -> Option<String> {
+    Some(format!(
+        "drawn by generator {}",
+        manifest.configuration["generator"].as_u64()?
+    ))
+}
+
+/// The limits of the store that the simulator has made small, if any.
+pub(crate) fn small_limits(manifest: &record::Manifest) -> Option<String> {
+    let limits = manifest.configuration["cluster"]["store"]["limits"].as_object()?;
+    let limits = Vec::from_iter(limits.iter().map(|(name, value)| format!("{name}={value}")));
+    (!limits.is_empty()).then(|| limits.join(", "))
+}
+
 /// What the load cost the generator: retries and CPU time.
 pub(crate) fn generator_cost(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use proto::metadata;
 use proto::raft::admin_service_server::AdminService;
 use proto::raft::membership_service_server::MembershipService;
 use proto::raft::{
@@ -14,9 +13,8 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 use super::deadline;
-use super::refusal::{failure_status, not_executed, with_metadata};
-use crate::config::NodeName;
-use crate::node::{Admin, AdminDone, Handle, MemberChange, header};
+use super::refusal::{failure_status, not_executed};
+use crate::node::{Admin, AdminDone, Handle};
 use crate::token::{BadToken, Token};
 
 /// Who may call the admin services.
@@ -84,33 +82,19 @@ impl AdminHandler {
         Ok((request.into_inner(), deadline))
     }
 
-    async fn change(
+    /// Authorises a call, lets the node execute it, and makes the response.
+    async fn serve<T, R>(
         &self,
-        change: MemberChange,
-        expected: Option<u64>,
-        deadline: Option<Instant>,
-    ) -> Result<Response<MembershipChanged>, Status> {
-        let admin = Admin::Change { change, expected };
-        match self.node.admin(admin, deadline).await.map_err(failure_status)? {
-            AdminDone::Changed { index, term } => Ok(Response::new(MembershipChanged {
-                header: header(&self.node_id, term),
-                index,
-            })),
-            other => Err(unexpected(&other)),
-        }
+        request: Request<T>,
+        respond: fn(AdminDone, &str) -> Result<R, Status>,
+    ) -> Result<Response<R>, Status>
+    where
+        Admin: TryFrom<T, Error = Status>,
+    {
+        let (request, deadline) = self.admit(request)?;
+        let done = self.node.admin(request.try_into()?, deadline).await;
+        respond(done.map_err(failure_status)?, &self.node_id).map(Response::new)
     }
-}
-
-pub(super) fn unexpected(done: &AdminDone) -> Status {
-    let status = Status::internal(format!("unexpected result from the node: {done:?}"));
-    with_metadata(status, metadata::OUTCOME, metadata::UNKNOWN)
-}
-
-fn check_name(name: &str) -> Result<String, Status> {
-    let parsed = name.parse::<NodeName>();
-    parsed
-        .map(|name| name.0)
-        .map_err(|why| not_executed(Code::InvalidArgument, &why))
 }
 
 #[tonic::async_trait]
@@ -128,73 +112,35 @@ impl AdminService for AdminHandler {
         &self,
         request: Request<AddMemberRequest>,
     ) -> Result<Response<MembershipChanged>, Status> {
-        let (request, deadline) = self.admit(request)?;
-        let (name, address) = (check_name(&request.node_id)?, request.address);
-        let change = MemberChange::Add { name, address };
-        self.change(change, request.expected_index, deadline).await
+        self.serve(request, AdminDone::changed).await
     }
 
     async fn promote_member(
         &self,
         request: Request<PromoteMemberRequest>,
     ) -> Result<Response<MembershipChanged>, Status> {
-        let (request, deadline) = self.admit(request)?;
-        let name = check_name(&request.node_id)?;
-        self.change(MemberChange::Promote { name }, request.expected_index, deadline)
-            .await
+        self.serve(request, AdminDone::changed).await
     }
 
     async fn remove_member(
         &self,
         request: Request<RemoveMemberRequest>,
     ) -> Result<Response<MembershipChanged>, Status> {
-        let (request, deadline) = self.admit(request)?;
-        let name = check_name(&request.node_id)?;
-        self.change(MemberChange::Remove { name }, request.expected_index, deadline)
-            .await
+        self.serve(request, AdminDone::changed).await
     }
 
     async fn transfer_leadership(
         &self,
         request: Request<TransferLeadershipRequest>,
     ) -> Result<Response<TransferLeadershipResponse>, Status> {
-        let (request, deadline) = self.admit(request)?;
-        let name = request.node_id;
-        let name = if name.is_empty() {
-            None
-        } else {
-            Some(check_name(&name)?)
-        };
-        let transfer = Admin::Transfer { name };
-        match self
-            .node
-            .admin(transfer, deadline)
-            .await
-            .map_err(failure_status)?
-        {
-            AdminDone::Transferred { term, leader } => Ok(Response::new(TransferLeadershipResponse {
-                header: header(&self.node_id, term),
-                leader_id: leader,
-            })),
-            other => Err(unexpected(&other)),
-        }
+        self.serve(request, AdminDone::transferred).await
     }
 
     async fn take_snapshot(
         &self,
         request: Request<TakeSnapshotRequest>,
     ) -> Result<Response<TakeSnapshotResponse>, Status> {
-        let (_, deadline) = self.admit(request)?;
-        let taken = self.node.admin(Admin::Snapshot, deadline).await;
-        match taken.map_err(failure_status)? {
-            AdminDone::Snapshot { last, bytes } => Ok(Response::new(TakeSnapshotResponse {
-                header: header(&self.node_id, last.term),
-                last_index: last.index,
-                last_term: last.term,
-                bytes,
-            })),
-            other => Err(unexpected(&other)),
-        }
+        self.serve(request, AdminDone::snapshot).await
     }
 }
 
@@ -204,10 +150,7 @@ impl MembershipService for AdminHandler {
         &self,
         request: Request<UpdateMemberRequest>,
     ) -> Result<Response<MembershipChanged>, Status> {
-        let (request, deadline) = self.admit(request)?;
-        let (name, address) = (check_name(&request.node_id)?, request.address);
-        let change = MemberChange::Update { name, address };
-        self.change(change, request.expected_index, deadline).await
+        self.serve(request, AdminDone::changed).await
     }
 }
 

@@ -6,25 +6,20 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use proto::metadata;
-use proto::raft::{BatchRequest, BatchResponse, Operation, OperationResult, operation};
-use proto::storage::{Command, CompareAndSwap, Delete, Put, command::Kind};
+use proto::raft::{BatchRequest, BatchResponse, Operation, OperationResult};
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::BoxStream;
 use tonic::{Code, Status};
 
+use super::batch_operation::{OperationKind, failed, node_request, result};
 use super::framing::{self, Incoming};
-use super::key_value::{KeyValueHandler, found_key, stamp_reused, stamp_to_storage};
+use super::key_value::KeyValueHandler;
 use super::memory::{Backlog, Contents, Hold, Memory, Outgoing, SMALL_BYTES_MAX, Share, exhausted};
-use super::refusal::{
-    check_key, check_session, check_value, failure_status, not_executed, operation_error, with_metadata,
-};
-use crate::counters::{self, Counters};
-use crate::kv::Reply;
-use crate::node::{
-    Answer, ClientRequest, Failure, Handle, Query, ReadRequest, Responder, ResultValue, header,
-};
+use super::refusal::{failure_status, not_executed, with_metadata};
+use crate::counters::Counters;
+use crate::node::{Answer, ClientRequest, Failure, Handle, Responder, ResultValue, header};
 use crate::raft::Term;
 
 /// Most operations on one stream whose results are not encoded yet. Above it, the stream is not read.
@@ -188,7 +183,7 @@ impl Stream {
     }
 
     fn request(&self, operation: Operation) -> Result<ClientRequest, Status> {
-        let Operation { id, kind, session } = operation;
+        let id = operation.id;
         if self.in_flight.contains_key(&id) {
             let text = format!("operation {id} of this stream is still in flight; use another id");
             return Err(not_executed(Code::InvalidArgument, &text));
@@ -198,48 +193,7 @@ impl Stream {
             results: self.results.clone(),
             interest: None,
         };
-        let kind = kind.ok_or_else(|| not_executed(Code::InvalidArgument, "the operation has no kind"))?;
-        let command = match kind {
-            operation::Kind::Get(get) => {
-                check_key(&get.key)?;
-                return Ok(ClientRequest::Read(ReadRequest {
-                    consistency: get.consistency(),
-                    query: Query::Key(get.key),
-                    deadline: None,
-                    reply,
-                }));
-            }
-            operation::Kind::Put(put) => {
-                check_key(&put.key)?;
-                check_value(&put.value)?;
-                Kind::Put(Put {
-                    key: put.key,
-                    value: put.value,
-                })
-            }
-            operation::Kind::Delete(delete) => {
-                check_key(&delete.key)?;
-                Kind::Delete(Delete { key: delete.key })
-            }
-            operation::Kind::CompareAndSwap(swap) => {
-                check_key(&swap.key)?;
-                check_value(&swap.value)?;
-                Kind::CompareAndSwap(CompareAndSwap {
-                    key: swap.key,
-                    expected: swap.expected,
-                    value: swap.value,
-                })
-            }
-        };
-        Ok(ClientRequest::Write {
-            command: Command {
-                kind: Some(command),
-                stamp: session.map(stamp_to_storage),
-                ..Command::default()
-            },
-            deadline: None,
-            reply,
-        })
+        Ok(ClientRequest::new(node_request(operation)?, None, reply))
     }
 
     /// Queues the result of an operation in flight, or a refusal if the node has no room for the value that it has read.
@@ -311,77 +265,4 @@ impl Drop for Stream {
             self.counters.count_disconnect(operation.kind.operation());
         }
     }
-}
-
-fn failed(id: u64, status: &Status) -> OperationResult {
-    OperationResult {
-        id,
-        error: Some(operation_error(status)),
-        ..OperationResult::default()
-    }
-}
-
-/// The kind of an operation, to check that a reply belongs to it.
-#[derive(Debug, Clone, Copy)]
-enum OperationKind {
-    Get,
-    Put,
-    Delete,
-    Swap,
-}
-
-impl OperationKind {
-    /// An operation without a kind counts as a write.
-    fn of(operation: &Operation) -> OperationKind {
-        match operation.kind {
-            Some(operation::Kind::Get(_)) => OperationKind::Get,
-            Some(operation::Kind::Delete(_)) => OperationKind::Delete,
-            Some(operation::Kind::CompareAndSwap(_)) => OperationKind::Swap,
-            Some(operation::Kind::Put(_)) | None => OperationKind::Put,
-        }
-    }
-
-    fn operation(self) -> counters::Operation {
-        match self {
-            OperationKind::Get => counters::Operation::Read,
-            _ => counters::Operation::Write,
-        }
-    }
-
-    /// Whether a reply belongs to this kind of operation. It does not if the stamp was used for another one.
-    fn fits(self, reply: &Reply) -> bool {
-        match self {
-            OperationKind::Get => false,
-            OperationKind::Put => matches!(reply, Reply::Put),
-            OperationKind::Delete => matches!(reply, Reply::Delete { .. }),
-            OperationKind::Swap => matches!(reply, Reply::Swapped | Reply::NotSwapped(_)),
-        }
-    }
-}
-
-fn result(id: u64, operation_kind: OperationKind, answered: ResultValue) -> Result<OperationResult, Status> {
-    let (index, done, value) = match answered {
-        ResultValue::Found(found) => {
-            let version = found_key(found.read)?;
-            (version.index, version.value.is_some(), version.value)
-        }
-        ResultValue::Applied(applied) => {
-            check_session(&applied.reply)?;
-            if !operation_kind.fits(&applied.reply) {
-                return Err(stamp_reused(&applied));
-            }
-            match applied.reply {
-                Reply::Delete { existed } => (applied.index, existed, None),
-                Reply::NotSwapped(version) => (version.index, false, version.value),
-                _ => (applied.index, true, None),
-            }
-        }
-    };
-    Ok(OperationResult {
-        id,
-        index,
-        done,
-        value,
-        error: None,
-    })
 }

@@ -12,7 +12,7 @@ const MARGIN_MAX: Duration = Duration::from_millis(5);
 
 /// The deadline of a call. It counts from the arrival of the headers, and is among the extensions of the request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Deadline {
+pub struct Deadline {
     at: Instant,
     margin: Duration,
 }
@@ -21,14 +21,20 @@ impl Deadline {
     /// `None` without a valid `grpc-timeout`.
     pub(crate) fn from_now(headers: &HeaderMap) -> Option<Deadline> {
         let timeout = parse(headers.get("grpc-timeout")?.to_str().ok()?)?;
+
+        Deadline::after(Instant::now(), timeout)
+    }
+
+    /// The deadline of a call whose headers have `arrived` then; `None` if it is beyond the end of the clock.
+    pub fn after(arrived: Instant, timeout: Duration) -> Option<Deadline> {
         Some(Deadline {
-            at: Instant::now().checked_add(timeout)?,
+            at: arrived.checked_add(timeout)?,
             margin: MARGIN_MAX.min(timeout / 10),
         })
     }
 
     /// The time at which the node gives up on the call.
-    pub(crate) fn answer_by(self) -> Instant {
+    pub fn answer_by(self) -> Instant {
         self.at - self.margin
     }
 

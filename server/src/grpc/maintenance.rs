@@ -18,7 +18,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 
-use super::admin::{AdminAccess, unexpected};
+use super::admin::AdminAccess;
+use super::admin_calls::unexpected;
 use super::deadline;
 use super::refusal::{failure_status, not_executed};
 use crate::node::{Admin, AdminDone, Failure, FrozenState, Handle, Query, header};

@@ -2,7 +2,9 @@
 //! the `.proto` files. What a node reports about itself has these types already.
 
 mod admin;
+mod admin_calls;
 mod batch;
+pub mod batch_operation;
 pub(crate) mod deadline;
 pub(crate) mod framing;
 mod key_value;
@@ -21,7 +23,7 @@ pub use refusal::failure_status;
 pub(crate) use single::PendingCall;
 pub use single::UnaryRequest;
 pub(crate) use state::StateHandler;
-pub use watch::WatchCursor;
+pub use watch::{WatchCursor, WatchState};
 
 /// Longest key, in bytes.
 pub(crate) const KEY_BYTES_MAX: usize = 4096;

@@ -16,13 +16,12 @@ use super::memory::{Backlog, Contents, Outgoing};
 use super::refusal::{check_length, failure_status, not_executed, with_metadata};
 use super::{KEY_BYTES_MAX, framing};
 use crate::kv::{Events, TooOld};
+use crate::limits::Limits;
 use crate::node::{Failure, Handle, header};
 use crate::raft::Index;
 
 /// Most concurrent watches on one node.
 const WATCHERS_MAX: usize = 1024;
-/// A watch without events reports its position this often, however many changes other keys have.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The watches of one node.
 pub(super) struct Watchers(Arc<Semaphore>);
@@ -42,17 +41,21 @@ impl Watchers {
         request: WatchRequest,
         backlog: Arc<Backlog>,
     ) -> Result<BoxStream<Outgoing>, Status> {
-        let cursor = WatchCursor::start(request, *node.applied().borrow())?;
+        let state = WatchState::start(request, *node.applied().borrow(), &Limits::USUAL, Instant::now())?;
         let permit = self.0.clone().try_acquire_owned().map_err(|_| {
             let text = format!("this node already serves {WATCHERS_MAX} watches; try another node");
             not_executed(Code::ResourceExhausted, &text)
         })?;
-        // Fail now if the start index is no longer available.
-        first_available(&node, cursor.next).await?;
+        let (prefix, from, bytes_max) = state.first_read();
+        let (_, found) = node
+            .events(prefix, from, bytes_max)
+            .await
+            .map_err(failure_status)?;
+        WatchState::check_first_read(found)?;
         let watch = Watch {
             node,
             node_id: node_id.to_owned(),
-            cursor,
+            state,
             backlog,
             _permit: permit,
         };
@@ -62,14 +65,6 @@ impl Watchers {
         });
         Ok(Box::pin(messages))
     }
-}
-
-async fn first_available(node: &Handle, next: Index) -> Result<(), Status> {
-    let (_, available) = node
-        .events(String::new(), next, 0)
-        .await
-        .map_err(failure_status)?;
-    available.map(drop).map_err(too_old)
 }
 
 fn too_old(TooOld { first }: TooOld) -> Status {
@@ -94,7 +89,7 @@ pub struct WatchCursor {
 
 impl WatchCursor {
     /// Target size of a message.
-    pub const MESSAGE_BYTES: usize = 256 << 10;
+    pub const MESSAGE_BYTES: usize = Limits::USUAL.watch_message_bytes;
 
     /// The position at which a watch begins, on a node that has applied all entries up to `applied`.
     pub fn start(request: WatchRequest, applied: Index) -> Result<WatchCursor, Status> {
@@ -134,10 +129,72 @@ impl WatchCursor {
     }
 }
 
+/// What a watch reads, and which messages it sends when. It has no clock, so the simulator runs it too.
+#[derive(Debug)]
+pub struct WatchState {
+    cursor: WatchCursor,
+    message_bytes: usize,
+    progress_interval: Duration,
+    progress_at: Instant,
+}
+
+impl WatchState {
+    /// A watch that begins `now`, on a node that has applied all entries up to `applied`.
+    pub fn start(
+        request: WatchRequest,
+        applied: Index,
+        limits: &Limits,
+        now: Instant,
+    ) -> Result<WatchState, Status> {
+        Ok(WatchState {
+            cursor: WatchCursor::start(request, applied)?,
+            message_bytes: limits.watch_message_bytes,
+            progress_interval: limits.watch_progress_interval,
+            progress_at: now + limits.watch_progress_interval,
+        })
+    }
+
+    /// The prefix, the index and the size of the read that shows whether the start index is still available.
+    pub fn first_read(&self) -> (String, Index, usize) {
+        (String::new(), self.cursor.next, 0)
+    }
+
+    /// Refuses the watch if it is not.
+    pub fn check_first_read(found: Result<Events, TooOld>) -> Result<(), Status> {
+        found.map(drop).map_err(too_old)
+    }
+
+    /// The next read is due once the node has applied this index, or at this time.
+    pub fn due(&self) -> (Index, Instant) {
+        (self.cursor.next, self.progress_at)
+    }
+
+    /// The prefix, the index and the size of that read.
+    pub fn next_read(&self) -> (String, Index, usize) {
+        (self.cursor.prefix.clone(), self.cursor.next, self.message_bytes)
+    }
+
+    /// The message for what the read has found. There is none if only other keys have changed, unless a report of the position is due. An
+    /// error ends the watch.
+    pub fn message(
+        &mut self,
+        header: Option<ResponseHeader>,
+        found: Result<Events, TooOld>,
+        now: Instant,
+    ) -> Result<Option<WatchResponse>, Status> {
+        let message = self.cursor.advance(header, found)?;
+        if message.events.is_empty() && now < self.progress_at {
+            return Ok(None);
+        }
+        self.progress_at = now + self.progress_interval;
+        Ok(Some(message))
+    }
+}
+
 struct Watch {
     node: Handle,
     node_id: String,
-    cursor: WatchCursor,
+    state: WatchState,
     backlog: Arc<Backlog>,
     _permit: OwnedSemaphorePermit,
 }
@@ -145,26 +202,23 @@ struct Watch {
 impl Watch {
     async fn next_message(&mut self) -> Result<WatchResponse, Status> {
         let mut applied = self.node.applied();
-        let progress_at = Instant::now() + PROGRESS_INTERVAL;
         loop {
-            let next = self.cursor.next;
+            let (next, progress_at) = self.state.due();
             let has_changes = async { applied.wait_for(|applied| *applied >= next).await.is_ok() };
             if timeout_at(progress_at, has_changes).await == Ok(false) {
                 return Err(failure_status(Failure::Stopping));
             }
-            let message = self.more().await?;
-            // Send no message if only other keys have changed.
-            if !message.events.is_empty() || Instant::now() >= progress_at {
+            if let Some(message) = self.more().await? {
                 return Ok(message);
             }
         }
     }
 
     /// Reads the next changes, and returns them once they may be encoded.
-    async fn more(&mut self) -> Result<WatchResponse, Status> {
+    async fn more(&mut self) -> Result<Option<WatchResponse>, Status> {
         loop {
-            let (prefix, next) = (self.cursor.prefix.clone(), self.cursor.next);
-            let events = self.node.events(prefix, next, WatchCursor::MESSAGE_BYTES).await;
+            let (prefix, from, bytes_max) = self.state.next_read();
+            let events = self.node.events(prefix, from, bytes_max).await;
             let (term, found) = events.map_err(failure_status)?;
             let contents = found.as_ref().map(Contents::of_events).unwrap_or_default();
             if !contents.is_small() && !self.backlog.has_room() {
@@ -176,7 +230,9 @@ impl Watch {
                 };
                 self.backlog.until_room().await;
             }
-            return self.cursor.advance(header(&self.node_id, term), found);
+            return self
+                .state
+                .message(header(&self.node_id, term), found, Instant::now());
         }
     }
 }

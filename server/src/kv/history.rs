@@ -4,12 +4,9 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::limits::Limits;
 use crate::raft::Index;
 
-/// Most events kept.
-const EVENTS_MAX: usize = 64 << 10;
-/// Most bytes of events kept.
-const EVENT_BYTES_MAX: usize = 16 << 20;
 /// Most digests kept.
 const DIGESTS_MAX: usize = 64 << 10;
 
@@ -68,10 +65,10 @@ impl History {
         }
     }
 
-    pub(super) fn changed(&mut self, event: Event) {
+    pub(super) fn changed(&mut self, event: Event, limits: &Limits) {
         self.event_bytes += event.bytes();
         self.events.push_back(event);
-        while self.events.len() > EVENTS_MAX || self.event_bytes > EVENT_BYTES_MAX {
+        while self.events.len() > limits.history_events || self.event_bytes > limits.history_bytes {
             let Some(oldest) = self.events.pop_front() else {
                 return;
             };

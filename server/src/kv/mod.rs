@@ -27,18 +27,17 @@ use proto::storage::{CloseSession, Command, Stamp, command::Kind};
 pub use history::{Event, Events, TooOld};
 pub use sessions::{REPLY_BYTES_MAX, SEQUENCES_AHEAD_MAX, SESSIONS_MAX, Session};
 
+use crate::limits::Limits;
 use crate::raft::{Entry, EntryKind, Index};
 use history::History;
 use map::Map;
 use sessions::{Sessions, Verdict};
 
 /// A deleted key leaves a tombstone for this many entries. Must not change: see "Limits" above.
-pub const DELETION_ENTRIES: u64 = 1_000_000;
+pub const DELETION_ENTRIES: u64 = Limits::USUAL.deletion_entries;
 /// Most tombstones purged per entry. An entry creates at most one, so two are enough to work off a backlog. Must not change: see
 /// "Limits" above.
 const TOMBSTONES_PURGED_PER_ENTRY: usize = 2;
-/// Most keys that a scan visits, tombstones included, before it returns what it has found.
-const SCAN_VISITS_MAX: usize = 10_000;
 /// What a snapshot stores of a key besides its name and value: an index and lengths.
 const SNAPSHOT_BYTES_PER_KEY: u64 = 16;
 
@@ -58,6 +57,7 @@ pub struct Store {
     /// Bytes of the keys and values in `map`.
     bytes: u64,
     history: History,
+    pub(crate) limits: Limits,
 }
 
 /// The value of a key and the index of its last change.
@@ -258,7 +258,7 @@ impl Store {
                 }
             }
             Kind::OpenSession(_) => {
-                self.sessions.open(index);
+                self.sessions.open(index, self.limits.sessions);
                 Reply::SessionOpened
             }
             Kind::CloseSession(close) => {
@@ -294,7 +294,7 @@ impl Store {
             if end.is_some_and(|end| key.as_str() >= end) {
                 break;
             }
-            if visited == SCAN_VISITS_MAX {
+            if visited == self.limits.scan_visits {
                 scanned.next = Some(key.clone());
                 break;
             }
@@ -423,11 +423,12 @@ impl Store {
             value,
             index: self.applied,
         };
-        self.history.changed(Event {
+        let event = Event {
             index: self.applied,
             key: key.clone(),
             value: version.value.clone(),
-        });
+        };
+        self.history.changed(event, &self.limits);
         self.put_version(key, version)
     }
 
@@ -457,7 +458,8 @@ impl Store {
     fn purge_tombstones(&mut self) {
         for _ in 0..TOMBSTONES_PURGED_PER_ENTRY {
             let oldest = self.tombstones.first_entry();
-            let due = oldest.filter(|oldest| oldest.key().saturating_add(DELETION_ENTRIES) <= self.applied);
+            let due = oldest
+                .filter(|oldest| oldest.key().saturating_add(self.limits.deletion_entries) <= self.applied);
             let Some((index, key)) = due.map(|due| due.remove_entry()) else {
                 return;
             };

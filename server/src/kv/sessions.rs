@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Reply, Versioned};
+use crate::limits::Limits;
 use crate::raft::Index;
 
 /// Most open sessions. Opening another one evicts the least recently used.
-pub const SESSIONS_MAX: usize = 4096;
+pub const SESSIONS_MAX: usize = Limits::USUAL.sessions;
 
 /// How far a command's sequence number may be ahead of the last acknowledged one.
 pub const SEQUENCES_AHEAD_MAX: u64 = 256;
@@ -89,8 +90,8 @@ pub(super) enum Verdict {
 
 impl Sessions {
     /// Opens a session. Its id is the index of the entry that opens it.
-    pub(super) fn open(&mut self, id: Index) {
-        if self.by_id.len() >= SESSIONS_MAX
+    pub(super) fn open(&mut self, id: Index, sessions_max: usize) {
+        if self.by_id.len() >= sessions_max
             && let Some((_, oldest)) = self.by_use.first().copied()
         {
             self.close(oldest);

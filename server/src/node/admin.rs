@@ -2,13 +2,14 @@
 
 use tokio::sync::oneshot;
 
-use super::driver::Driver;
 use super::requests::Failure;
+use super::service::Service;
 use crate::config::PeerAddress;
 use crate::raft::{Change, ChangeRefused, Index, NodeId, Position, Term, TransferRefused};
-use crate::replica::{AdminOutcome, AdminRefused, PendingRequest};
+use crate::replica::{AdminOutcome, AdminRefused, PendingRequest, SnapshotResult};
+use crate::snapshot::Stored;
 
-pub(super) type Reply = oneshot::Sender<Result<AdminDone, Failure>>;
+pub(crate) type Reply = oneshot::Sender<Result<AdminDone, Failure>>;
 
 impl PendingRequest for Reply {
     fn is_cancelled(&self) -> bool {
@@ -17,21 +18,26 @@ impl PendingRequest for Reply {
 }
 
 /// An admin request.
-pub(crate) enum Admin {
+pub enum Admin {
+    /// Changes the members.
     Change {
+        /// The change.
         change: MemberChange,
         /// Make the change only if this is the index of the newest configuration.
         expected: Option<Index>,
     },
-    /// Transfers leadership to the given node, or to the best candidate.
+    /// Transfers leadership.
     Transfer {
+        /// The new leader; `None` for the best candidate.
         name: Option<String>,
     },
+    /// Takes a snapshot.
     Snapshot,
 }
 
 /// A change of the cluster's members.
-pub(crate) enum MemberChange {
+#[expect(missing_docs, reason = "the names of the calls and their fields")]
+pub enum MemberChange {
     Add { name: String, address: String },
     Promote { name: String },
     Remove { name: String },
@@ -40,7 +46,8 @@ pub(crate) enum MemberChange {
 
 /// The result of a successful admin request.
 #[derive(Debug, Clone)]
-pub(crate) enum AdminDone {
+#[expect(missing_docs, reason = "the fields of the responses")]
+pub enum AdminDone {
     /// The configuration at this index is in effect.
     Changed {
         index: Index,
@@ -57,8 +64,9 @@ pub(crate) enum AdminDone {
     },
 }
 
-impl Driver {
-    pub(super) fn on_admin(&mut self, admin: Admin, reply: Reply) {
+impl Service<'_> {
+    /// Takes an admin request.
+    pub fn on_admin(&mut self, admin: Admin, reply: Reply) {
         let begun = match admin {
             Admin::Snapshot => self.replica.request_snapshot(reply),
             Admin::Transfer { name } => {
@@ -72,6 +80,18 @@ impl Driver {
         };
         if let Err((reply, refused)) = begun {
             let _ = reply.send(Err(self.refusal(refused)));
+        }
+    }
+
+    /// Reports the end of a snapshot to the replica, and answers the requests for it. `newest` is the snapshot that the disk has now, or
+    /// why there is none.
+    pub fn snapshot_ended(&mut self, result: SnapshotResult, newest: Result<&Stored, String>) {
+        let done = newest.map_err(Failure::Failed).map(|stored| AdminDone::Snapshot {
+            last: stored.meta.last,
+            bytes: stored.bytes,
+        });
+        for reply in self.replica.snapshot_taken(result) {
+            let _ = reply.send(done.clone());
         }
     }
 
@@ -185,7 +205,7 @@ impl Driver {
     /// Translates the outcome of an accepted request.
     pub(super) fn outcome(&self, outcome: AdminOutcome) -> Result<AdminDone, Failure> {
         let term = self.replica.core().term();
-        let name = |id| self.parts.members.name_and_address(id).0;
+        let name = |id| self.directory.name_and_address(id).0;
         match outcome {
             AdminOutcome::Changed(index) => Ok(AdminDone::Changed { index, term }),
             AdminOutcome::Transferred(leader) => Ok(AdminDone::Transferred {
@@ -202,23 +222,6 @@ impl Driver {
             }
             AdminOutcome::Unknown => Err(Failure::LeadershipLost { term }),
             AdminOutcome::Stopped => Err(Failure::Interrupted),
-        }
-    }
-
-    /// Passes a new configuration to the transport, and closes the links to removed members.
-    pub(super) fn take_configuration(&mut self) {
-        let configuration = self.replica.core().configuration().map(|(_, known)| &**known);
-        let own_name = self.parts.members.own_name.as_str();
-        if configuration.is_some_and(|known| known.removed.contains(own_name)) {
-            tracing::warn!(
-                "this node was removed from this cluster; stop it once the others no longer list it as a member"
-            );
-        }
-        self.parts.members.update(configuration);
-        self.parts.members.save_soon();
-        if let Some(configuration) = configuration {
-            let members = &configuration.members;
-            self.links.retain(|peer, _| members.contains_key(peer));
         }
     }
 }

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use prost::Message as _;
-use proto::raft::Consistency;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -16,19 +14,22 @@ use super::identity::IdentityState;
 use super::inbox::Inbox;
 use super::leaderless::Leaderless;
 use super::quarantine::Evidence;
-use super::requests::{Answer, ClientRequest, Clients, Failure, Found, Read, ReadRequest, ResultValue};
+use super::requests::{ClientRequest, Clients, Failure};
 use super::roles::Roles;
-use super::slow_reads::{SLOW_READ_TIME_PER_TURN, SlowRead, SlowReads};
+use super::service::{Directory, Service};
+use super::slow_reads::SlowReads;
 use super::snapshots::SnapshotManager;
 use super::ticks::Ticks;
 use crate::clock::Clock;
 use crate::counters::Counters;
 use crate::raft::{Epoch, Index, Message, NodeId, Violation};
-use crate::replica::waiting::Fate;
-use crate::replica::{Bootstrap, Clocks, Effects, Refusal, Replica};
+use crate::replica::{Bootstrap, Clocks, Effects, Replica};
 use crate::seed::random;
 use crate::transport::{Link, Members};
 use crate::wal::{WalError, WalHandle};
+
+/// No further slow read begins in a turn that has spent this long on them.
+const SLOW_READ_TIME_PER_TURN: Duration = Duration::from_millis(1);
 
 /// The resources of the node's task.
 pub(crate) struct Parts {
@@ -96,7 +97,7 @@ impl Driver {
         let mut effects = Effects::default();
         let outcome = self.run_turns(&mut effects).await;
         self.replica.fail_pending(&mut effects);
-        self.answer(&mut effects);
+        self.service().answer(&mut effects);
         self.reject_queued();
         outcome.map(|()| self.parts.wal)
     }
@@ -131,8 +132,7 @@ impl Driver {
             }
             self.parts.inbox.take_links(&mut links);
             links.drain(..).for_each(|event| self.on_link(event));
-            self.parts.inbox.take_requests(&mut requests);
-            requests.drain(..).for_each(|request| self.on_request(request));
+            self.take_requests(&mut requests);
             self.poll_snapshots();
             self.apply_effects(effects);
             self.serve_slow_reads();
@@ -181,47 +181,40 @@ impl Driver {
                 let _ = reply.send(self.status());
             }
             Control::Dump(digest_index, reply) => drop(reply.send(self.dump(digest_index))),
-            Control::Membership(reply) => drop(reply.send(self.membership())),
-            Control::Admin(admin, reply) => self.on_admin(admin, reply),
+            Control::Membership(reply) => drop(reply.send(self.service().membership())),
+            Control::Admin(admin, reply) => self.service().on_admin(admin, reply),
             Control::Freeze(reply) => self.frozen_copies.waiting.push(reply),
             Control::Stop => self.replica.stop(),
         }
     }
 
-    fn on_request(&mut self, request: ClientRequest) {
-        match request {
-            ClientRequest::Several(requests) => {
-                requests.into_iter().for_each(|request| self.on_request(request));
-            }
-            ClientRequest::Write {
-                command,
-                deadline,
-                reply,
-            } => {
-                let deadline = self.since_start(deadline);
-                self.replica
-                    .write(|| command.encode_to_vec().into(), deadline, reply);
-            }
-            ClientRequest::Read(read) => {
-                let terms = (read.consistency, self.since_start(read.deadline));
-                let clock = &*self.parts.clock;
-                let found = self.replica.read(
-                    read,
-                    terms,
-                    |read, store| read.query.run_unless_scan(store),
-                    || clock_ms(clock),
-                );
-                if let Some((read, found, consistency)) = found {
-                    self.answer_or_queue(read, found, consistency);
-                }
-            }
-            ClientRequest::Events(events) => self.slow_reads.push(SlowRead::Events(events)),
+    /// The part of the node that takes requests and answers them.
+    pub(super) fn service(&mut self) -> Service<'_> {
+        Service {
+            replica: &mut self.replica,
+            slow_reads: &mut self.slow_reads,
+            directory: &*self.parts.members,
         }
     }
 
-    /// A deadline relative to the start of the replica's time.
-    fn since_start(&self, deadline: Option<Instant>) -> Option<Duration> {
-        deadline.map(|deadline| deadline.saturating_duration_since(self.started_at))
+    fn take_requests(&mut self, requests: &mut Vec<ClientRequest>) {
+        self.parts.inbox.take_requests(requests);
+        if requests.is_empty() {
+            return;
+        }
+        let (clock, started_at) = (Arc::clone(&self.parts.clock), self.started_at);
+        let mut service = self.service();
+        for request in requests.drain(..) {
+            service.on_request(request, started_at, &|| clock_ms(&*clock));
+        }
+    }
+
+    fn serve_slow_reads(&mut self) {
+        if !self.slow_reads.is_empty() {
+            let began = std::time::Instant::now();
+            self.service()
+                .serve_slow_reads(|| began.elapsed() >= SLOW_READ_TIME_PER_TURN);
+        }
     }
 
     /// Ends the turn: carries out the replica's effects, first those that others wait for.
@@ -241,7 +234,7 @@ impl Driver {
             self.parts.wal.release(index);
         }
         self.replica.apply(effects, |_, _| {});
-        self.answer(effects);
+        self.service().answer(effects);
         if std::mem::take(&mut effects.leadership_changed) {
             self.log_leadership();
         }
@@ -254,75 +247,21 @@ impl Driver {
         self.update_watches();
     }
 
-    /// Answers all requests whose outcome is known.
-    fn answer(&mut self, effects: &mut Effects<Clients>) {
-        let term = self.replica.core().term();
-        for (reply, outcome) in effects.completed_writes.drain(..) {
-            reply.send(match outcome {
-                Ok(Fate::Applied(applied)) => Ok(Answer {
-                    term,
-                    value: ResultValue::Applied(applied),
-                }),
-                Ok(Fate::Replaced) => Err(Failure::Replaced { term }),
-                Ok(Fate::Unknown) => Err(Failure::LeadershipLost { term }),
-                Err(refusal) => Err(self.failure(refusal)),
-            });
+    /// Passes a new configuration to the transport, and closes the links to removed members.
+    fn take_configuration(&mut self) {
+        let configuration = self.replica.core().configuration().map(|(_, known)| &**known);
+        let own_name = self.parts.members.own_name.as_str();
+        if configuration.is_some_and(|known| known.removed.contains(own_name)) {
+            tracing::warn!(
+                "this node was removed from this cluster; stop it once the others no longer list it as a member"
+            );
         }
-        for read in effects.ready_reads.drain(..) {
-            let found = read.query.run_unless_scan(self.replica.store());
-            self.answer_or_queue(read, found, Consistency::Linearizable);
+        self.parts.members.update(configuration);
+        self.parts.members.save_soon();
+        if let Some(configuration) = configuration {
+            let members = &configuration.members;
+            self.links.retain(|peer, _| members.contains_key(peer));
         }
-        for (read, refusal) in effects.failed_reads.drain(..) {
-            read.reply.send(Err(self.failure(refusal)));
-        }
-        for (reply, outcome) in effects.admin.drain(..) {
-            let _ = reply.send(self.outcome(outcome));
-        }
-    }
-
-    fn answer_or_queue(&mut self, read: ReadRequest, found: Option<Read>, consistency: Consistency) {
-        match found {
-            Some(found) => self.answer_read(read, found, consistency),
-            None => self.slow_reads.push(SlowRead::Scan(read, consistency)),
-        }
-    }
-
-    fn serve_slow_reads(&mut self) {
-        if self.slow_reads.is_empty() {
-            return;
-        }
-        let mut reads = std::mem::take(&mut self.slow_reads);
-        let store = self.replica.store();
-        reads.serve(SLOW_READ_TIME_PER_TURN, |read| match read {
-            SlowRead::Scan(scan, consistency) => {
-                let found = scan.query.run(store);
-                self.answer_read(scan, found, consistency);
-            }
-            SlowRead::Events(asked) => {
-                let events = store.events(&asked.prefix, asked.from, asked.bytes_max);
-                let _ = asked.reply.send((self.replica.core().term(), events));
-            }
-        });
-        self.slow_reads = reads;
-    }
-
-    fn answer_read(&self, read: ReadRequest, found: Read, consistency: Consistency) {
-        let value = ResultValue::Found(Found {
-            read: found,
-            consistency,
-            applied: self.replica.store().applied(),
-        });
-        let term = self.replica.core().term();
-        read.reply.send(Ok(Answer { term, value }));
-    }
-
-    fn failure(&self, refusal: Refusal) -> Failure {
-        let locate = |leader| self.parts.members.name_and_address(leader);
-        Failure::refused(refusal, self.replica.core().term(), locate)
-    }
-
-    pub(super) fn not_leader(&self, leader: Option<NodeId>) -> Failure {
-        self.failure(Refusal::NotLeader(leader))
     }
 
     fn send(&self, to: NodeId, message: Message) {
@@ -363,7 +302,7 @@ impl Driver {
 
     /// Rejects requests that were still queued at shutdown: none was executed.
     fn reject_queued(&mut self) {
-        self.slow_reads.serve(Duration::MAX, SlowRead::reject);
+        self.service().reject_slow_reads();
         self.parts.inbox.close_requests().for_each(reject);
         for control in self.parts.inbox.close_control() {
             // Dropping the other replies has the same effect.
@@ -371,6 +310,16 @@ impl Driver {
                 let _ = reply.send(Err(Failure::Stopping));
             }
         }
+    }
+}
+
+impl Directory for Members {
+    fn own_name(&self) -> &str {
+        &self.own_name
+    }
+
+    fn name_and_address(&self, id: NodeId) -> (String, String) {
+        Members::name_and_address(self, id)
     }
 }
 

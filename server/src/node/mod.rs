@@ -16,19 +16,24 @@ mod links;
 mod quarantine;
 mod requests;
 mod roles;
+mod service;
 mod slow_reads;
 mod snapshots;
 mod status;
 mod ticks;
 
-pub(crate) use admin::{Admin, AdminDone, MemberChange};
+pub use admin::{Admin, AdminDone, MemberChange};
 pub(crate) use driver::{Driver, Parts};
 pub(crate) use frozen::FrozenState;
 pub(crate) use inbox::Inbox;
 pub(crate) use quarantine::Evidence;
-pub(crate) use requests::{Answer, ClientRequest, ReadRequest, Responder};
-pub use requests::{Failure, Found, NodeRequest, Query, Read, ResultValue};
+pub use requests::{
+    Answer, ClientRequest, Clients, EventsRequest, Failure, Found, NodeRequest, Query, Read, ReadRequest,
+    Responder, ResultValue,
+};
 pub(crate) use roles::{RoleChange, Roles, RolesReader};
+pub use service::{Directory, Service};
+pub use slow_reads::SlowReads;
 pub(crate) use snapshots::SnapshotManager;
 pub use status::header;
 pub(crate) use status::role;
@@ -115,7 +120,7 @@ impl Handle {
         bytes_max: usize,
     ) -> Result<(Term, Result<Events, TooOld>), Failure> {
         let (reply, answer) = oneshot::channel();
-        self.submit(ClientRequest::Events(requests::EventsRequest {
+        self.submit(ClientRequest::Events(EventsRequest {
             prefix,
             from,
             bytes_max,
@@ -179,8 +184,7 @@ impl Handle {
     pub(crate) async fn admin(&self, admin: Admin, deadline: Option<Instant>) -> Result<AdminDone, Failure> {
         let answer = self.send_control(|reply| Control::Admin(admin, reply))?;
         // From here on the request may be executed at any moment.
-        let late = Failure::DeadlineExceeded { begun: true };
-        await_reply(answer, deadline, late, Failure::Interrupted).await?
+        await_reply(answer, deadline, Failure::late(true), Failure::dropped(true)).await?
     }
 
     /// Transfers leadership away if this node leads, finishes pending work and stops.

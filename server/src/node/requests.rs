@@ -13,7 +13,11 @@ use crate::raft::{Index, NodeId, Term};
 use crate::replica::{PendingRequest, Refusal, RequestIds};
 
 /// A request of a client.
-pub(crate) enum ClientRequest {
+#[expect(
+    missing_docs,
+    reason = "the parts of a `NodeRequest` and of `ClientRequest::new`"
+)]
+pub enum ClientRequest {
     Write {
         command: Command,
         deadline: Option<Instant>,
@@ -26,15 +30,20 @@ pub(crate) enum ClientRequest {
 }
 
 /// A read of a watch: see [`Store::events`].
-pub(crate) struct EventsRequest {
-    pub(crate) prefix: String,
-    pub(crate) from: Index,
-    pub(crate) bytes_max: usize,
-    pub(crate) reply: oneshot::Sender<(Term, Result<Events, TooOld>)>,
+pub struct EventsRequest {
+    /// What the keys begin with.
+    pub prefix: String,
+    /// The first index.
+    pub from: Index,
+    /// Most bytes of changes.
+    pub bytes_max: usize,
+    /// Receives the changes, and the term of the node.
+    pub reply: oneshot::Sender<(Term, Result<Events, TooOld>)>,
 }
 
 impl ClientRequest {
-    pub(crate) fn new(request: NodeRequest, deadline: Option<Instant>, reply: Responder) -> ClientRequest {
+    /// A request on which the node gives up at the `deadline`.
+    pub fn new(request: NodeRequest, deadline: Option<Instant>, reply: Responder) -> ClientRequest {
         match request {
             NodeRequest::Write(command) => ClientRequest::Write {
                 command,
@@ -66,7 +75,7 @@ impl NodeRequest {
 }
 
 /// A read waiting for its result.
-pub(crate) struct ReadRequest {
+pub struct ReadRequest {
     pub(crate) query: Query,
     pub(crate) consistency: Consistency,
     pub(crate) deadline: Option<Instant>,
@@ -74,7 +83,7 @@ pub(crate) struct ReadRequest {
 }
 
 /// The types of the pending requests in the replica.
-pub(crate) struct Clients;
+pub struct Clients;
 
 impl RequestIds for Clients {
     type Write = Responder;
@@ -127,12 +136,14 @@ impl Query {
 }
 
 /// Delivers the result of a request.
-pub(crate) enum Responder {
+pub enum Responder {
     /// For a caller that waits for one result.
     One(oneshot::Sender<Result<Answer<ResultValue>, Failure>>),
     /// For a caller that waits for many results.
     Batch {
+        /// Identifies the request.
         id: u64,
+        /// Receives the result with the `id`.
         results: mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
         /// Set if the caller can cancel a single request, which it does by dropping the `Arc`.
         interest: Option<Weak<()>>,
@@ -166,9 +177,11 @@ impl Responder {
 
 /// A result, and the term of the node at that time.
 #[derive(Debug, Clone)]
-pub(crate) struct Answer<T> {
-    pub(crate) term: Term,
-    pub(crate) value: T,
+pub struct Answer<T> {
+    /// The term.
+    pub term: Term,
+    /// The result.
+    pub value: T,
 }
 
 /// The result of a write or a read.

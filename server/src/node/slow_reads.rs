@@ -4,15 +4,11 @@
 //! A scan may read a later state than the one that confirmed it: the map only moves forward, and the client has no response yet.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
 
 use proto::raft::Consistency;
 
 use super::requests::{EventsRequest, Failure, ReadRequest};
-use crate::replica::{PendingRequest, WAITING_MAX};
-
-/// No further slow read begins in a turn that has spent this long on them.
-pub(super) const SLOW_READ_TIME_PER_TURN: Duration = Duration::from_millis(1);
+use crate::replica::PendingRequest;
 
 pub(super) enum SlowRead {
     /// With the consistency that it has achieved.
@@ -39,17 +35,17 @@ impl SlowRead {
 
 /// Each kind in the order in which its reads became ready. The kinds alternate: behind all scans, a watch would fall out of the history.
 #[derive(Default)]
-pub(super) struct SlowReads {
+pub struct SlowReads {
     scans: VecDeque<SlowRead>,
     events: VecDeque<SlowRead>,
     was_scan_last: bool,
 }
 
 impl SlowReads {
-    /// Queues a read. Refuses a scan if too many wait; a watch has only one read at a time.
-    pub(super) fn push(&mut self, read: SlowRead) {
+    /// Queues a read. Refuses a scan if `scans_max` wait; a watch has only one read at a time.
+    pub(super) fn push(&mut self, read: SlowRead, scans_max: usize) {
         match read {
-            SlowRead::Scan(scan, _) if self.scans.len() >= WAITING_MAX => {
+            SlowRead::Scan(scan, _) if self.scans.len() >= scans_max => {
                 scan.reply.send(Err(Failure::Overloaded))
             }
             SlowRead::Scan(..) => self.scans.push_back(read),
@@ -57,7 +53,8 @@ impl SlowReads {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether no read waits.
+    pub fn is_empty(&self) -> bool {
         self.scans.is_empty() && self.events.is_empty()
     }
 
@@ -70,15 +67,14 @@ impl SlowReads {
         }
     }
 
-    /// Serves reads until `time` has passed, but at least one. Drops those whose clients have given up.
-    pub(super) fn serve(&mut self, time: Duration, mut answer: impl FnMut(SlowRead)) {
-        let began = Instant::now();
+    /// Serves reads until the time `is_over`, but at least one. Drops those whose clients have given up.
+    pub(super) fn serve(&mut self, is_over: impl Fn() -> bool, mut answer: impl FnMut(SlowRead)) {
         while let Some(read) = self.pop() {
             if read.is_cancelled() {
                 continue;
             }
             answer(read);
-            if began.elapsed() >= time {
+            if is_over() {
                 return;
             }
         }
@@ -91,6 +87,8 @@ mod tests {
 
     use super::super::requests::{Query, Responder};
     use super::*;
+
+    const WAITING_MAX: usize = 8;
 
     fn scan(keys_max: usize, reply: Responder) -> SlowRead {
         let query = Query::Range {
@@ -113,27 +111,33 @@ mod tests {
         let (mut reads, mut clients) = (SlowReads::default(), Vec::new());
         for keys_max in 0..4 {
             let (reply, client) = Responder::one();
-            reads.push(scan(keys_max, reply));
+            reads.push(scan(keys_max, reply), WAITING_MAX);
             clients.push(client);
         }
         drop(clients.remove(1));
         let (reply, _watch) = oneshot::channel();
-        reads.push(SlowRead::Events(EventsRequest {
-            prefix: String::new(),
-            from: 1,
-            bytes_max: 4,
-            reply,
-        }));
-        let turns = [Duration::ZERO, Duration::ZERO, Duration::MAX].map(|time| {
+        reads.push(
+            SlowRead::Events(EventsRequest {
+                prefix: String::new(),
+                from: 1,
+                bytes_max: 4,
+                reply,
+            }),
+            WAITING_MAX,
+        );
+        let turns = [true, true, false].map(|is_over| {
             let mut served = Vec::new();
-            reads.serve(time, |read| match read {
-                SlowRead::Scan(scan, _) => {
-                    if let Query::Range { keys_max, .. } = scan.query {
-                        served.push(keys_max);
+            reads.serve(
+                || is_over,
+                |read| match read {
+                    SlowRead::Scan(scan, _) => {
+                        if let Query::Range { keys_max, .. } = scan.query {
+                            served.push(keys_max);
+                        }
                     }
-                }
-                SlowRead::Events(events) => served.push(events.bytes_max),
-            });
+                    SlowRead::Events(events) => served.push(events.bytes_max),
+                },
+            );
             served
         });
         assert_eq!(turns, [vec![0], vec![4], vec![2, 3]]);
@@ -145,7 +149,7 @@ mod tests {
         let mut reads = SlowReads::default();
         let refusals = (0..=WAITING_MAX).filter(|_| {
             let (reply, mut client) = Responder::one();
-            reads.push(scan(1, reply));
+            reads.push(scan(1, reply), WAITING_MAX);
             matches!(client.try_recv(), Ok(Err(Failure::Overloaded)))
         });
         assert_eq!(refusals.count(), 1);

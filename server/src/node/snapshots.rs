@@ -7,9 +7,8 @@ use ctl::causes::causes;
 use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
-use super::admin::AdminDone;
 use super::driver::Driver;
-use super::requests::{Clients, Failure};
+use super::requests::Clients;
 use crate::kv::{Frozen, Store};
 use crate::raft::{Index, NodeId, SnapshotMeta, Term};
 use crate::replica::{Effects, SnapshotResult};
@@ -82,7 +81,7 @@ impl Driver {
             // The thread panicked and has printed why.
             Some(Err(oneshot::error::TryRecvError::Closed)) => {
                 let why = "the snapshot was not written: its thread panicked";
-                self.snapshot_failed(&Failure::Failed(why.to_owned()));
+                self.snapshot_failed(why.to_owned());
             }
         }
     }
@@ -127,28 +126,21 @@ impl Driver {
                 let why = format!("{error}{}", causes(&error));
                 tracing::warn!("cannot take a snapshot: {why}");
                 let text = format!("the snapshot could not be written: {why}");
-                return self.snapshot_failed(&Failure::Failed(text));
+                return self.snapshot_failed(text);
             }
         };
         self.snapshots.taking = None;
-        for reply in self.replica.snapshot_taken(taken) {
-            let _ = reply.send(Ok(AdminDone::Snapshot {
-                last: stored.meta.last,
-                bytes: stored.bytes,
-            }));
-        }
+        self.service().snapshot_ended(taken, Ok(&stored));
         // The leader may have sent a later snapshot meanwhile.
         if self.replica.newest_snapshot() == stored.meta.last {
             self.snapshots.newest = Some(stored);
         }
     }
 
-    fn snapshot_failed(&mut self, failure: &Failure) {
+    fn snapshot_failed(&mut self, why: String) {
         self.snapshots.taking = None;
         self.parts.counters.snapshots_failed.fetch_add(1, Relaxed);
-        for reply in self.replica.snapshot_taken(SnapshotResult::Failed) {
-            let _ = reply.send(Err(failure.clone()));
-        }
+        self.service().snapshot_ended(SnapshotResult::Failed, Err(why));
     }
 
     /// Sends the newest snapshot to a peer that needs entries from before the log.

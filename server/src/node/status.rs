@@ -8,6 +8,7 @@ use proto::raft::{
 use super::admin::no_configuration;
 use super::driver::Driver;
 use super::requests::Failure;
+use super::service::Service;
 use crate::clock::monotonic_ns;
 use crate::raft::{Configuration, Index, NodeId, RoleKind, Term};
 
@@ -92,40 +93,6 @@ impl Driver {
         peers.collect()
     }
 
-    pub(super) fn membership(&self) -> Result<GetMembershipResponse, Failure> {
-        let core = self.replica.core();
-        if core.role() != RoleKind::Leader {
-            return Err(self.not_leader(core.leader()));
-        }
-        let own = self.parts.members.own_id;
-        let Some((index, configuration)) = core.configuration() else {
-            return Err(no_configuration());
-        };
-        let members = configuration.members.iter().map(|(id, member)| ClusterMember {
-            node_id: member.name.to_string(),
-            address: member.address.to_string(),
-            role: member_role(Some(configuration), *id).into(),
-            match_index: if *id == own {
-                core.durable_index()
-            } else {
-                core.matched(*id)
-            },
-            connected: *id == own || self.links.contains_key(id),
-        });
-        Ok(GetMembershipResponse {
-            header: header(&self.parts.members.own_name, core.term()),
-            index,
-            committed: index <= core.commit(),
-            joint: configuration.joint,
-            members: members.collect(),
-            removed: configuration
-                .removed
-                .iter()
-                .map(|name| name.to_string())
-                .collect(),
-        })
-    }
-
     pub(super) fn dump(&self, digest_index: Index) -> DumpStateResponse {
         let (core, store, members) = (self.replica.core(), self.replica.store(), &self.parts.members);
         let name = |id: Option<NodeId>| id.map(|id| members.name_and_address(id).0).unwrap_or_default();
@@ -183,6 +150,43 @@ impl Driver {
             (_, true) => "the disk does not respond",
             _ => "",
         }
+    }
+}
+
+impl Service<'_> {
+    /// The configuration in the log of a leader.
+    pub fn membership(&self) -> Result<GetMembershipResponse, Failure> {
+        let core = self.replica.core();
+        if core.role() != RoleKind::Leader {
+            return Err(self.not_leader(core.leader()));
+        }
+        let own = NodeId::of(self.directory.own_name());
+        let Some((index, configuration)) = core.configuration() else {
+            return Err(no_configuration());
+        };
+        let members = configuration.members.iter().map(|(id, member)| ClusterMember {
+            node_id: member.name.to_string(),
+            address: member.address.to_string(),
+            role: member_role(Some(configuration), *id).into(),
+            match_index: if *id == own {
+                core.durable_index()
+            } else {
+                core.matched(*id)
+            },
+            connected: *id == own || self.replica.is_connected(*id),
+        });
+        Ok(GetMembershipResponse {
+            header: header(self.directory.own_name(), core.term()),
+            index,
+            committed: index <= core.commit(),
+            joint: configuration.joint,
+            members: members.collect(),
+            removed: configuration
+                .removed
+                .iter()
+                .map(|name| name.to_string())
+                .collect(),
+        })
     }
 }
 

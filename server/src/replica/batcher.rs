@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use crate::limits::Limits;
 use crate::raft::IoSeq;
 
 /// With this many disk requests pending, including the one being written, new writes wait.
@@ -11,9 +12,6 @@ const IN_FLIGHT_WRITES_MAX: u64 = 2;
 
 /// Longest time that a write waits for the disk: a few times the duration of a sync, and short for a client.
 pub(super) const PROPOSAL_DELAY_MAX: Duration = Duration::from_millis(1);
-
-/// The core would not accept more at once. Writes stay here after their clients have given up, so no limit on requests covers them.
-const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// Writes that have arrived but are not proposed yet.
 #[derive(Debug)]
@@ -48,8 +46,8 @@ impl<T> ProposalBatcher<T> {
     }
 
     /// Whether further writes must be refused.
-    pub(super) fn is_full(&self) -> bool {
-        self.bytes >= WAITING_BYTES_MAX
+    pub(super) fn is_full(&self, limits: &Limits) -> bool {
+        self.bytes >= limits.waiting_bytes
     }
 
     pub(super) fn len(&self) -> usize {
@@ -108,10 +106,13 @@ mod tests {
     fn waiting_writes_are_limited_by_their_bytes() {
         let mut batcher = ProposalBatcher::default();
         push(&mut batcher, 63);
-        assert!(!batcher.is_full());
+        assert!(!batcher.is_full(&Limits::USUAL));
         push(&mut batcher, 1);
-        assert!(batcher.is_full());
-        assert_eq!((due(&mut batcher, true, NOW), batcher.is_full()), (64, false));
+        assert!(batcher.is_full(&Limits::USUAL));
+        assert_eq!(
+            (due(&mut batcher, true, NOW), batcher.is_full(&Limits::USUAL)),
+            (64, false)
+        );
     }
 
     #[test]

@@ -41,6 +41,5 @@ mod tests;
 pub use admin::{AdminOutcome, AdminRefused};
 pub use bootstrap::Bootstrap;
 pub use effects::{Effects, PendingRequest, Refusal, RequestIds};
-pub(crate) use requests::WAITING_MAX;
 pub use snapshots::{SnapshotLimits, SnapshotResult};
 pub use turn::{Clocks, PeerInfo, Replica};

@@ -10,9 +10,6 @@ use super::turn::Replica;
 use crate::kv::Store;
 use crate::raft::RoleKind;
 
-/// Most requests that may be pending; further ones are refused.
-pub(crate) const WAITING_MAX: usize = 64 << 10;
-
 /// How long a stopping node waits for a successor to take over and for its log to be committed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -174,7 +171,9 @@ impl<W: RequestIds> Replica<W> {
     /// Why a request must be refused, if so.
     fn request_refusal(&self, deadline: Option<Duration>) -> Option<Refusal> {
         let writes = self.writes.len() + self.batcher.len();
-        if writes + self.reads.len() + self.reads_new.len() >= WAITING_MAX && !mutant!(P5) {
+        if writes + self.reads.len() + self.reads_new.len() >= self.store.limits.waiting_requests
+            && !mutant!(P5)
+        {
             return Some(Refusal::Overloaded);
         }
         let is_late = deadline.is_some_and(|deadline| deadline <= self.now.monotonic);
@@ -184,7 +183,7 @@ impl<W: RequestIds> Replica<W> {
     fn write_refusal(&self, deadline: Option<Duration>) -> Option<Refusal> {
         match self.stop_deadline {
             Some(_) => Some(Refusal::Stopping),
-            None if self.batcher.is_full() && !mutant!(P5) => Some(Refusal::Overloaded),
+            None if self.batcher.is_full(&self.store.limits) && !mutant!(P5) => Some(Refusal::Overloaded),
             None => self.request_refusal(deadline),
         }
     }

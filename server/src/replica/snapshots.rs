@@ -298,6 +298,7 @@ impl<W: RequestIds> Replica<W> {
             return Ok(None);
         }
         let replaced = std::mem::replace(&mut self.store, store);
+        self.store.limits = replaced.limits;
         if held_out!(H03) {
             self.store.keep_keys_of(&replaced);
         }

@@ -245,6 +245,11 @@ impl<W: RequestIds> Replica<W> {
         &self.store
     }
 
+    /// Whether this node has a connection to a peer.
+    pub(crate) fn is_connected(&self, peer: NodeId) -> bool {
+        self.peers.contains_key(&peer)
+    }
+
     /// The term that this node leads, if any.
     pub fn leads(&self) -> Option<Term> {
         self.leading_term

@@ -54,10 +54,19 @@ pub struct Basis<'a> {
 pub enum Indexes {
     /// Nothing: only values and real time count.
     Unused,
+    /// They are only compared for equality: a change has the same one in all answers, and no other change has it.
+    Compared,
     /// Each is that of a change. For an absent key, it is that of its deletion.
     OfChanges,
     /// The same, but for an absent key it may be any index.
     OfValues,
+}
+
+impl Indexes {
+    /// Whether a larger index or term is a later one.
+    fn are_ordered(self) -> bool {
+        matches!(self, Indexes::OfChanges | Indexes::OfValues)
+    }
 }
 
 /// Runs the checks for which there are observations. `settled_at` is the time at which the run began to wait for its watches, if it
@@ -92,7 +101,7 @@ pub fn check_answers(
     let has_clients = !observations.is_empty()
         || answers
             .iter()
-            .any(|answer| !matches!(answer, Answer::Operator(_)));
+            .any(|answer| !matches!(answer, Answer::Operator(_) | Answer::Limits(_)));
     let mut checks = if has_clients {
         check_clients(history, &sources, basis)
     } else {
@@ -165,10 +174,10 @@ fn exactly_once(
     violation: Option<Box<Witness>>,
 ) -> Option<Check> {
     let name = CheckName::ExactlyOnce;
-    let retries = match violation.or_else(|| sessions::untrue_answer(timeline, &sources.sessions)) {
+    let retries = match violation.or_else(|| sessions::untrue_answer(timeline, sources)) {
         Some(witness) => Err(witness),
         None if sources.stamped.is_empty() => return None,
-        None => sessions::agree(timeline.history, &sources.stamped, indexes),
+        None => sessions::agree(timeline.history, sources),
     };
     Some(match retries {
         Err(witness) => conclude(name, [Finding::Violation(witness)], String::new),

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use record::answers::{Done, OperatorCall, OperatorReply, OperatorRequest, OperatorResult};
+use record::answers::{Done, Invalid, OperatorCall, OperatorReply, OperatorRequest, OperatorResult};
 use record::format::count;
 use record::{Check, CheckName, EventKind, Function, Nanos, Role, Witness, place_of_member};
 
+use super::Basis;
 use super::finding::{Finding, conclude, node_at, witness};
-use super::{Basis, Indexes};
 use crate::history::{History, Operation};
 
 type Found = Option<Box<Witness>>;
@@ -16,6 +16,7 @@ type Found = Option<Box<Witness>>;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Act {
     Add,
+    Move,
     Promote,
     Remove,
 }
@@ -27,6 +28,18 @@ struct Attempts<'a> {
     possible_from: Option<Nanos>,
     /// The responses that say that it is done, each with the time of its request.
     done: Vec<(Nanos, &'a Done)>,
+    /// The address that a move has asked for.
+    address: Option<&'a str>,
+}
+
+/// The members in a list.
+#[derive(Clone, Copy)]
+struct List<'a> {
+    done: &'a Done,
+    voters: &'a [String],
+    others: &'a [String],
+    addresses: &'a BTreeMap<String, String>,
+    committed: Option<u64>,
 }
 
 struct Operators<'a> {
@@ -47,19 +60,14 @@ pub(super) fn check(history: &History, calls: &[&OperatorCall], basis: &Basis<'_
     });
     done.clone().next()?;
     let operators = Operators::of(history, calls, basis);
+
+    let lists = || done.clone().filter_map(|(_, done)| List::of(done));
     let violation = done
         .clone()
-        .find_map(|(call, done)| match (&call.request, &done.says) {
-            (OperatorRequest::Transfer(to), OperatorResult::Leader(leader)) => {
-                operators.untrue_transfer(to, leader, done)
-            }
-            (_, OperatorResult::Snapshot(index)) => operators.outdated_snapshot(call.begun, *index, done),
-            (_, OperatorResult::Members { voters, others }) => {
-                operators.untrue_members(call.begun, voters, others, done)
-            }
-            (request, _) => operators.impossible_change(change_of(request)?, call.begun, done),
-        });
-    let violation = violation.or_else(|| operators.unrequested_change(done.clone().map(|(_, done)| done)));
+        .find_map(|(call, done)| operators.untrue_answer(call, done))
+        .or_else(|| operators.unrequested_change(lists()))
+        .or_else(|| operators.differing_lists(lists()))
+        .or_else(|| operators.shared_condition(done.clone()));
     let passed = || {
         let lists = done
             .clone()
@@ -81,20 +89,69 @@ pub(super) fn check(history: &History, calls: &[&OperatorCall], basis: &Basis<'_
 fn change_of(request: &OperatorRequest) -> Option<(Act, &str)> {
     match request {
         OperatorRequest::Add(member) => Some((Act::Add, member)),
+        OperatorRequest::Move(member, _) => Some((Act::Move, member)),
         OperatorRequest::Promote(member) => Some((Act::Promote, member)),
         OperatorRequest::Remove(member) => Some((Act::Remove, member)),
         _ => None,
     }
 }
 
-/// What a list says that a node is.
-fn role_in(voters: &[String], others: &[String], member: &str) -> &'static str {
-    if voters.iter().any(|voter| voter == member) {
-        "a voter"
-    } else if others.iter().any(|other| other == member) {
-        "a member without a vote"
-    } else {
-        "no member"
+impl<'a> List<'a> {
+    fn of(done: &'a Done) -> Option<List<'a>> {
+        let OperatorResult::Members {
+            voters,
+            others,
+            addresses,
+            committed,
+        } = &done.says
+        else {
+            return None;
+        };
+        Some(List {
+            done,
+            voters,
+            others,
+            addresses,
+            committed: *committed,
+        })
+    }
+
+    fn names(self) -> impl Iterator<Item = &'a String> {
+        self.voters.iter().chain(self.others)
+    }
+
+    /// What the list says that a node is.
+    fn role(self, member: &str) -> &'static str {
+        if self.voters.iter().any(|voter| voter == member) {
+            "a voter"
+        } else if self.others.iter().any(|other| other == member) {
+            "a member without a vote"
+        } else {
+            "no member"
+        }
+    }
+
+    /// The role of a node, with its address if the list has that.
+    fn describe(self, member: &str) -> String {
+        let address = self.addresses.get(member).map(|address| format!(" at {address}"));
+        format!("{}{}", self.role(member), address.unwrap_or_default())
+    }
+}
+
+/// Why a request had to be refused.
+fn objection(invalid: Invalid) -> &'static str {
+    match invalid {
+        Invalid::Outdated => "the request depended on a configuration that another change had replaced",
+        Invalid::WasAdded => "that node had been listed as a member before",
+        Invalid::WasRemoved => "that node had been listed as removed before",
+        Invalid::WasPromoted => "that node had been listed as a voter before",
+        Invalid::Stranger => "nobody had asked to add that node",
+        Invalid::NotAdded => {
+            "the only request to add that node had failed, and a later leader had not listed it"
+        }
+        Invalid::Learner => "nobody had asked to make that node a voter",
+        Invalid::LastVoter => "that node was the only voter",
+        Invalid::SameAddress => "that node had this address already",
     }
 }
 
@@ -107,6 +164,7 @@ impl Act {
     fn done(self) -> &'static str {
         match self {
             Act::Add => "added",
+            Act::Move => "moved",
             Act::Promote => "promoted",
             Act::Remove => "removed",
         }
@@ -121,7 +179,11 @@ impl<'a> Operators<'a> {
             members: BTreeMap::new(),
             writes: BTreeMap::new(),
         };
-        for call in calls {
+        // A deposed leader may begin the addition of a new node, whatever the condition. Other invalid requests repeat valid ones.
+        for call in calls
+            .iter()
+            .filter(|call| matches!(call.invalid, None | Some(Invalid::Outdated)))
+        {
             let Some((act, member)) = change_of(&call.request) else {
                 continue;
             };
@@ -131,6 +193,9 @@ impl<'a> Operators<'a> {
                 .or_default()
                 .entry(act)
                 .or_default();
+            if let OperatorRequest::Move(_, address) = &call.request {
+                attempts.address = Some(address);
+            }
             if call.reply != OperatorReply::Refused {
                 attempts.possible_from.get_or_insert(call.begun);
             }
@@ -173,6 +238,61 @@ impl<'a> Operators<'a> {
         Some(witness(self.history, member, sentence, operations))
     }
 
+    /// What one answer says against the requests and the answers before it.
+    fn untrue_answer(&self, call: &OperatorCall, done: &Done) -> Found {
+        let change = change_of(&call.request);
+        if let Some(invalid) = call.invalid {
+            let (what, member) = match &call.request {
+                OperatorRequest::Transfer(to) => ("transferred leadership to", to.as_str()),
+                _ => change.map(|(act, member)| (act.done(), member))?,
+            };
+            let said = format!("that it had {what} {member}, but {}", objection(invalid));
+            return self.violation(member, done, &said, &[]);
+        }
+        match (&call.request, &done.says) {
+            (OperatorRequest::Transfer(to), OperatorResult::Leader(leader)) => {
+                self.untrue_transfer(if to.is_empty() { leader } else { to }, leader, done)
+            }
+            (_, OperatorResult::Snapshot(index)) => self.outdated_snapshot(call.begun, *index, done),
+            (_, OperatorResult::Members { .. }) => self.untrue_members(call.begun, List::of(done)?),
+            _ => self.impossible_change(change?, call.begun, done),
+        }
+    }
+
+    /// Of the changes that depend on one configuration, only one can be made.
+    fn shared_condition(&self, mut done: impl Iterator<Item = (&'a OperatorCall, &'a Done)>) -> Found {
+        let mut first = BTreeMap::new();
+        done.find_map(|(call, done)| {
+            let (index, (act, member)) = (call.expected?, change_of(&call.request)?);
+            let (other_act, other, earlier) = first.insert(index, (act, member, done))?;
+            let said = format!(
+                "that it had {} {member} in the configuration at index {index}, but {} had {} {other} in that one",
+                act.done(),
+                node_at(&earlier.node, earlier.time),
+                other_act.done()
+            );
+            self.violation(member, done, &said, &[])
+        })
+    }
+
+    /// All lists of one committed configuration are equal.
+    fn differing_lists(&self, mut lists: impl Iterator<Item = List<'a>>) -> Found {
+        let mut first = BTreeMap::new();
+        lists.find_map(|list| {
+            let index = list.committed?;
+            let other = *first.entry(index).or_insert(list);
+            let is_equal = |member: &&String| list.role(member) == other.role(member) && list.addresses.get(*member) == other.addresses.get(*member);
+            let member = list.names().chain(other.names()).find(|member| !is_equal(member))?;
+            let said = format!(
+                "that {member} is {} in the committed configuration at index {index}, but {} answered that it is {}",
+                list.describe(member),
+                node_at(&other.done.node, other.done.time),
+                other.describe(member)
+            );
+            self.violation(member, list.done, &said, &[])
+        })
+    }
+
     /// A change cannot be done again, nor after a later one, nor to a node that was never added.
     fn impossible_change(&self, (act, member): (Act, &str), begun: Nanos, done: &Done) -> Found {
         let said = |but: String| {
@@ -201,17 +321,22 @@ impl<'a> Operators<'a> {
     }
 
     /// A list of members has no change that was refused, and every change that its node must know.
-    fn untrue_members(&self, begun: Nanos, voters: &[String], others: &[String], list: &Done) -> Found {
+    fn untrue_members(&self, begun: Nanos, listed: List<'_>) -> Found {
+        let list = listed.done;
         self.members.iter().find_map(|(member, acts)| {
-            let is_voter = voters.iter().any(|voter| voter == member);
+            let is_voter = listed.voters.iter().any(|voter| voter == member);
             let is_possible = |act| self.is_possible(member, act, list.time);
-            let is_listed = is_voter || others.iter().any(|other| other == member);
-            let role = role_in(voters, others, member);
+            let is_listed = listed.names().any(|name| name == member);
+            let address = listed.addresses.get(*member).map(String::as_str);
+            let has_moved =
+                address.is_some() && address == acts.get(&Act::Move).and_then(|moved| moved.address);
             let said = |but: String| {
-                self.violation(member, list, &format!("that {member} is {role}, but {but}"), &[])
+                let said = format!("that {member} is {}, but {but}", listed.describe(member));
+                self.violation(member, list, &said, &[])
             };
             let shown = match (self.is_newcomer(member), is_listed) {
                 (true, true) if is_voter && is_possible(Act::Add) => Some(Act::Promote),
+                (true, true) if has_moved && is_possible(Act::Add) => Some(Act::Move),
                 (true, true) => Some(Act::Add),
                 (false, false) if !acts.contains_key(&Act::Add) => Some(Act::Remove),
                 _ => None,
@@ -222,6 +347,7 @@ impl<'a> Operators<'a> {
             let is_gone = !is_listed && is_possible(Act::Remove);
             let mut missing = acts.iter().filter(|(act, _)| match act {
                 Act::Add => !is_listed && !is_gone,
+                Act::Move => address.is_some() && !has_moved,
                 Act::Promote => !is_voter && !is_possible(Act::Remove),
                 Act::Remove => is_listed,
             });
@@ -240,22 +366,18 @@ impl<'a> Operators<'a> {
     }
 
     /// All lists agree about the nodes that no request has named.
-    fn unrequested_change(&self, answers: impl Iterator<Item = &'a Done>) -> Found {
-        let mut lists = answers.filter_map(|done| match &done.says {
-            OperatorResult::Members { voters, others } => Some((done, voters, others)),
-            _ => None,
-        });
-        let (first, first_voters, first_others) = lists.next()?;
-        lists.find_map(|(list, voters, others)| {
-            let names = [first_voters, first_others, voters, others].into_iter().flatten();
+    fn unrequested_change(&self, mut lists: impl Iterator<Item = List<'a>>) -> Found {
+        let first = lists.next()?;
+        lists.find_map(|list| {
+            let names = first.names().chain(list.names());
             let mut unnamed = names.filter(|name| !self.members.contains_key(name.as_str()));
             unnamed.find_map(|member| {
-                let (before, role) = (role_in(first_voters, first_others, member), role_in(voters, others, member));
-                let witness = (role != before).then(|| node_at(&first.node, first.time))?;
+                let (before, role) = (first.role(member), list.role(member));
+                let witness = (role != before).then(|| node_at(&first.done.node, first.done.time))?;
                 let said = format!(
                     "that {member} is {role}, but {witness} answered that it is {before}, and no change of it was requested"
                 );
-                self.violation(member, list, &said, &[])
+                self.violation(member, list.done, &said, &[])
             })
         })
     }
@@ -268,7 +390,7 @@ impl<'a> Operators<'a> {
             let mut before_list = later.take_while(|(_, write)| write.start < begun);
             before_list.any(|(_, write)| write.end().is_some_and(|end| end < begun))
         };
-        let has_term = self.basis.indexes != Indexes::Unused && list.term >= change.term;
+        let has_term = self.basis.indexes.are_ordered() && list.term >= change.term;
         change.time < begun && (list.node == change.node || has_term || has_written())
     }
 
@@ -285,7 +407,7 @@ impl<'a> Operators<'a> {
                 .basis
                 .samples
                 .iter()
-                .filter(|_| self.basis.indexes != Indexes::Unused);
+                .filter(|_| self.basis.indexes.are_ordered());
             let other = samples.find(|sample| {
                 (sample.role, sample.term) == (Role::Leader, done.term) && sample.node != place(to)
             })?;
@@ -304,7 +426,7 @@ impl<'a> Operators<'a> {
     /// A snapshot includes what its node had acknowledged before. That the node has not restarted shows only if it still leads that term.
     fn outdated_snapshot(&self, begun: Nanos, index: u64, done: &Done) -> Found {
         let (_, later) = self.writes_after(&done.node, done.time).first()?;
-        if self.basis.indexes == Indexes::Unused || u64::from(later.term) != done.term {
+        if !self.basis.indexes.are_ordered() || u64::from(later.term) != done.term {
             return None;
         }
         let (number, write) = self.writes[place(&done.node)].iter().find(|(_, write)| {

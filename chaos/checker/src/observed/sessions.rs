@@ -4,31 +4,38 @@
 use std::collections::{HashMap, HashSet};
 
 use record::answers::{SessionAnswer, SessionReply};
-use record::{StampReply, StampedAnswer, Witness};
+use record::{Nanos, StampReply, StampedAnswer, Witness};
 
-use super::Indexes;
 use super::finding::{node_at, witness};
+use super::sources::Sources;
 use super::timeline::Timeline;
 use crate::history::History;
 use crate::witness::display_value;
 
 /// Checks that all responses to each write are equal, and returns how many were not the first.
-pub(super) fn agree(
-    history: &History,
-    answers: &[&StampedAnswer],
-    indexes: Indexes,
-) -> Result<usize, Box<Witness>> {
-    let describe = |reply| match (reply, indexes == Indexes::Unused) {
-        (StampReply::Done(_), true) => "was executed".to_owned(),
-        (StampReply::Done(index), false) => format!("was entry {index}"),
-        (StampReply::Mismatch(_), true) => "found another value".to_owned(),
-        (StampReply::Mismatch(index), false) => format!("found another value, of entry {index}"),
-        (StampReply::Expired, _) => "had an expired session".to_owned(),
+pub(super) fn agree(history: &History, sources: &Sources<'_>) -> Result<usize, Box<Witness>> {
+    let describe = |reply| match reply {
+        StampReply::Done(index) => format!("was entry {index}"),
+        StampReply::Mismatch(index) => format!("found another value, of entry {index}"),
+        StampReply::Expired => "had an expired session".to_owned(),
     };
     let mut first: HashMap<(u64, u64), &StampedAnswer> = HashMap::new();
-    for answer in answers {
+    let (mut evicted, mut retries) = (HashSet::new(), 0);
+    for answer in &sources.stamped {
         let by = || node_at(&answer.node, answer.time);
+        if answer.reply != StampReply::Expired && evicted.contains(&answer.session) {
+            let sentence = format!(
+                "{} accepted a write in session {}, which had expired",
+                by(),
+                answer.session
+            );
+            return Err(witness(history, &answer.key, sentence, &[]));
+        }
         if answer.reply == StampReply::Expired {
+            if may_be_evicted(sources, answer.session, &answer.key, answer.time) {
+                evicted.insert(answer.session);
+                continue;
+            }
             let sentence = format!(
                 "{} had expired session {}, which was in use",
                 by(),
@@ -36,8 +43,9 @@ pub(super) fn agree(
             );
             return Err(witness(history, &answer.key, sentence, &[]));
         }
+        retries += usize::from(first.contains_key(&(answer.session, answer.sequence)));
         let before = first.entry((answer.session, answer.sequence)).or_insert(answer);
-        if before.reply != answer.reply && describe(before.reply) != describe(answer.reply) {
+        if before.reply != answer.reply {
             let sentence = format!(
                 "write {} of session {} {} by {}, and {} by {}",
                 answer.sequence,
@@ -50,19 +58,57 @@ pub(super) fn agree(
             return Err(witness(history, &answer.key, sentence, &[]));
         }
     }
-    Ok(answers.len() - first.len())
+    Ok(retries)
+}
+
+/// Whether the session of the client with this `key` may have been the least recently used one of a full store by `time`.
+fn may_be_evicted(sources: &Sources<'_>, session: u64, key: &str, time: Nanos) -> bool {
+    let Some(sessions_max) = sources.sessions_max else {
+        return false;
+    };
+    let opened = sources
+        .sessions
+        .iter()
+        .filter(|answer| answer.says == SessionReply::Opened);
+    let used = sources
+        .stamped
+        .iter()
+        .filter(|answer| answer.reply != StampReply::Expired);
+    let mut uses = Vec::from_iter(opened.map(|answer| (answer.time, answer.session, answer.key.as_str())));
+    uses.extend(used.map(|answer| (answer.time, answer.session, answer.key.as_str())));
+    uses.retain(|(at, ..)| *at <= time);
+    uses.sort_unstable();
+    // A client makes one request at a time, so the last use was requested after the response before it.
+    let mut own = uses
+        .iter()
+        .rev()
+        .filter(|(.., client)| *client == key)
+        .skip_while(|(_, used, _)| *used != session);
+    let since = own.nth(1).map_or(0, |(at, ..)| *at);
+    let later = uses
+        .iter()
+        .filter(|(at, used, _)| *at >= since && *used != session);
+    let others = HashSet::<u64>::from_iter(later.map(|(_, used, _)| *used));
+    let in_doubt = sources
+        .sessions
+        .iter()
+        .filter(|answer| answer.says == SessionReply::MaybeOpened && answer.time <= time);
+    // Each client may also have used its session, or opened one, without a response.
+    let clients = HashSet::<&str>::from_iter(uses.iter().map(|(.., client)| *client));
+    (others.len() + in_doubt.count() + 2 * clients.len()) as u64 >= sessions_max
 }
 
 /// The first response that contradicts an earlier one, or the history.
-pub(super) fn untrue_answer(timeline: &Timeline<'_>, answers: &[&SessionAnswer]) -> Option<Box<Witness>> {
+pub(super) fn untrue_answer(timeline: &Timeline<'_>, sources: &Sources<'_>) -> Option<Box<Witness>> {
     let mut opened = HashSet::new();
     let mut first: HashMap<(u64, u64), &SessionAnswer> = HashMap::new();
-    answers.iter().find_map(|answer| {
+    sources.sessions.iter().find_map(|answer| {
         let session = answer.session;
         let wrong = match answer.says {
             SessionReply::Opened if opened.insert(session) => return None,
             SessionReply::Opened => format!("opened session {session}, whose id had been given out before"),
-            SessionReply::Closed { existed: true } => return None,
+            SessionReply::MaybeOpened | SessionReply::Closed { existed: true } => return None,
+            SessionReply::Closed { existed: false } if may_be_evicted(sources, session, &answer.key, answer.time) => return None,
             SessionReply::Closed { existed: false } => format!("did not know session {session}, which was in use"),
             SessionReply::AcceptedAfterClose => format!("accepted a write in session {session}, which was closed"),
             SessionReply::Deleted { sequence, .. } | SessionReply::Mismatch { sequence, .. } => {

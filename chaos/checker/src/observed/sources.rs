@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use record::answers::{Answer, OperatorCall, Page, Refusal, SessionAnswer, WatchOpened};
+use record::answers::{Answer, OperatorCall, Page, Refusal, SESSIONS_LIMIT, SessionAnswer, WatchOpened};
 use record::{Nanos, Observation, ScanAnswer, StampedAnswer, WatchMessage};
 
 #[derive(Default)]
@@ -15,6 +15,8 @@ pub(super) struct Sources<'a> {
     pub(super) sessions: Vec<&'a SessionAnswer>,
     pub(super) refusals: Vec<&'a Refusal>,
     pub(super) operators: Vec<&'a OperatorCall>,
+    /// The most open sessions, if that is so few that the store may have to evict some.
+    pub(super) sessions_max: Option<u64>,
 }
 
 #[derive(Default)]
@@ -59,6 +61,7 @@ impl<'a> Sources<'a> {
                 Answer::Session(answer) => all.sessions.push(answer),
                 Answer::Refusal(refusal) => all.refusals.push(refusal),
                 Answer::Operator(call) => all.operators.push(call),
+                Answer::Limits(limits) => all.sessions_max = limits.get(SESSIONS_LIMIT).copied(),
             }
         }
         all.watches = watches.into_values().collect();

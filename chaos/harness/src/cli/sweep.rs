@@ -176,7 +176,8 @@ fn to_json(selected: &SelectedScenario, first: u64, tally: &Tally, took: Duratio
         "schema": 1,
         "kind": "sweep",
         "scenario": selected.label,
-        "first_seed": first,
+        "generator": selected.scenario.generator_version(),
+    "first_seed": first,
         "seeds": tally.seeds,
         "outcomes": tally.outcomes,
         "found": tally.found.iter().map(|(outcome, found)| (outcome.name(), found)).collect::<BTreeMap<_, _>>(),
@@ -199,8 +200,13 @@ fn format_tally(
         .outcomes
         .iter()
         .map(|(outcome, count)| format!("{} {}", reports::grouped(*count), outcome.name()));
+    let generator = selected
+        .scenario
+        .generator_version()
+        .map(|version| format!(", generator {version}"));
+    let generator = generator.unwrap_or_default();
     let mut text = format!(
-        "{}: {} from {first}: {}\n  {} acknowledged in {:.0} s of simulated time, in {:.1} s of real time: {:.0} times \
+        "{}: {} from {first}{generator}: {}\n  {} acknowledged in {:.0} s of simulated time, in {:.1} s of real time: {:.0} times \
          as fast\n  reached: {}\n",
         selected.label,
         record::format::plural(tally.seeds, "seed"),

@@ -63,6 +63,12 @@ impl Cluster {
         }
     }
 
+    /// The addresses of [`Cluster::addresses`], in the order in which the nodes were first started.
+    pub(crate) fn direct_addresses(&self) -> Vec<String> {
+        let nodes = self.nodes.iter().chain(&self.joining_nodes);
+        nodes.map(NodeProcess::address).collect()
+    }
+
     /// The direct address of each node, including those that have joined during the run.
     pub fn addresses(&self) -> HashMap<String, String> {
         let nodes = self.nodes.iter().chain(&self.joining_nodes);

@@ -75,7 +75,7 @@ impl NodeNames {
             Answer::StaleScan(scan) => &mut scan.node,
             Answer::Session(answer) => &mut answer.node,
             Answer::Refusal(refusal) => &mut refusal.node,
-            Answer::WatchOpened(_) | Answer::Operator(_) => return,
+            Answer::WatchOpened(_) | Answer::Operator(_) | Answer::Limits(_) => return,
         };
         if let Some(in_run) = self.in_run(node) {
             *node = in_run.to_owned();

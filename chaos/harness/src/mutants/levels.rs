@@ -49,6 +49,8 @@ pub(crate) enum Set {
 #[derive(Debug, Serialize)]
 pub(crate) struct LevelScore {
     pub(crate) scenario: String,
+    /// The version of the generator; absent if the scenario has its own episodes.
+    pub(crate) generator: Option<u32>,
     #[serde(flatten)]
     pub(crate) limits: Limits,
     pub(crate) bugs: Vec<BugRuns>,
@@ -203,6 +205,7 @@ impl LevelBench {
     pub(crate) fn score(self) -> LevelScore {
         let limits = self.limits;
         let mut score = LevelScore {
+            generator: self.scenario.generator_version(),
             scenario: self.scenario.name.value,
             limits,
             bugs: Vec::new(),
@@ -277,7 +280,7 @@ impl Subject {
             if let Some(checks) = shown.failed[1..].iter().find(|checks| !checks.is_empty()) {
                 let alarm = format!(
                     "{} on {store}, seed {seed}: {}",
-                    score.scenario,
+                    score.subject(),
                     checks.join(", ")
                 );
                 score.alarms.push(alarm);
@@ -295,6 +298,22 @@ impl Limits {
 }
 
 impl LevelScore {
+    /// The scenario with its generator, as a sentence names them.
+    pub(super) fn subject(&self) -> String {
+        let generator = self.generator.map(|version| format!(" (generator {version})"));
+        format!("{}{}", self.scenario, generator.unwrap_or_default())
+    }
+
+    /// The arguments of `chaos` that repeat the run of a seed at a level.
+    pub(super) fn arguments(&self, level: EvidenceLevel, seed: u64) -> String {
+        let generator = self.generator.map(|version| format!(" --generator {version}"));
+        format!(
+            "run --engine sim {}{} --evidence {level} --seed {seed}",
+            self.scenario,
+            generator.unwrap_or_default()
+        )
+    }
+
     /// The bugs that had fewer than `runs` runs, because the time ran out.
     pub(crate) fn cut_short_of(&self, runs: u64) -> impl Iterator<Item = &BugRuns> {
         let lowest = self.limits.evidence.as_str();

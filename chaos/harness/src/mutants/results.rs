@@ -90,7 +90,7 @@ impl LevelScore {
                 let _ = writeln!(
                     text,
                     "Found by {}{which}, evidence {level}: {} in {}{}.",
-                    self.scenario,
+                    self.subject(),
                     within(limits.first_runs),
                     count(limits.first_runs, "run"),
                     if limits.runs > limits.first_runs {
@@ -116,7 +116,7 @@ impl LevelScore {
             "False alarms: {} in {} of {} without a bug; {} inconclusive.",
             self.alarms.len(),
             plural(self.controls, "run"),
-            self.scenario,
+            self.subject(),
             self.inconclusive.len(),
         );
         text
@@ -152,7 +152,7 @@ impl LevelScore {
             if limits.keeps_going || !is_early {
                 let cells = limits.levels().zip(self.row(bug));
                 let cells: Vec<String> = cells.map(|(level, cell)| format!("{level}: {cell}")).collect();
-                let _ = writeln!(text, "{} by {}: {}", bug.id, self.scenario, cells.join("; "));
+                let _ = writeln!(text, "{} by {}: {}", bug.id, self.subject(), cells.join("; "));
             }
         }
         text

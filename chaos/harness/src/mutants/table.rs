@@ -20,8 +20,7 @@ Episodes are drawn from the seed, and scored at each [level of evidence](docs/ch
 Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart. Those that also say `studied` have led to
 changes of the suite since. Only the others tell how it does on bugs that it has never met.
 
-Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1. To repeat one: `WHITEWATER_MUTANT=M01
-cargo run --release -p chaos --features mutants -- run --engine sim episodes --evidence service --seed 1`.
+Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1. 
 [Simulator](docs/simulator.md#planted-bugs) explains `chaos mutants`.
 ";
 
@@ -64,8 +63,21 @@ pub(crate) fn page(results: &Results, cards: &[Card]) -> String {
 /// For each bug and level, the first run of episodes that found it.
 fn by_level(score: &LevelScore) -> String {
     let levels: Vec<&str> = score.limits.levels().map(EvidenceLevel::as_str).collect();
+    let example = score.bugs.iter().find_map(|bug| {
+        let level = score.limits.levels().next()?;
+        let arguments = score.arguments(level, bug.found.get(level.as_str())?.seed);
+        let command = format!(
+            "WHITEWATER_MUTANT={} cargo run --release -p chaos --features mutants -- {arguments}",
+            bug.id
+        );
+        Some(format!(
+            "\nThis repeats the run that found {}: `{command}`.\n",
+            bug.id
+        ))
+    });
     let mut text = format!(
-        "\n| bug | description | {} |\n|---|---|{}\n",
+        "{}\n| bug | description | {} |\n|---|---|{}\n",
+        example.unwrap_or_default(),
         levels.join(" | "),
         "---|".repeat(levels.len())
     );

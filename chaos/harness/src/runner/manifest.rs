@@ -10,6 +10,10 @@ use crate::scenario::Scenario;
 
 /// The manifest at the start of a run.
 pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolder) -> Manifest {
+    let mut configuration = serde_json::to_value(scenario.without_secrets()).unwrap_or_default();
+    if let Some(version) = scenario.generator_version() {
+        configuration["generator"] = version.into();
+    }
     Manifest {
         schema: SCHEMA_VERSION,
         kind: RunKind::Chaos,
@@ -24,7 +28,7 @@ pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolde
         binary_sha256: own_sha256(),
         machine: Machine::probe(folder.path()),
         nodes: Vec::new(),
-        configuration: serde_json::to_value(scenario.without_secrets()).unwrap_or_default(),
+        configuration,
         partial: true,
     }
 }

@@ -1,5 +1,6 @@
 //! Whole scenarios on the simulator, which brings its own time and load.
 
+use record::answers::Answer;
 use reports::record::Manifest;
 use tokio::task::spawn_blocking;
 
@@ -19,6 +20,9 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
     let record = simulated
         .await
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
+    if let Some(Answer::Limits(limits)) = record.answers.first() {
+        manifest.configuration["cluster"]["store"]["limits"] = serde_json::json!(limits);
+    }
     Ok(record)
 }
 

@@ -23,12 +23,20 @@ pub(crate) struct CrashStates {
     pub(crate) time: Span,
     /// The file system, which decides what may be lost.
     pub(crate) model: Model,
-    /// The directory of a state that an earlier run has kept, which is then the only one.
+
     #[serde(skip)]
-    pub(crate) kept: Option<PathBuf>,
-    /// Set by a hunt: the classes of the states that its earlier runs have tried, which come last.
-    #[serde(skip)]
-    pub(crate) tried: Option<BTreeSet<String>>,
+    pub(crate) asked_by: AskedBy,
+}
+
+/// Who has asked for crash states.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) enum AskedBy {
+    #[default]
+    Scenario,
+    /// With the classes of the states that its earlier runs have tried, which come last.
+    Hunt(BTreeSet<String>),
+    /// With the directory of a state that an earlier run has kept, which is then the only one.
+    Replay(PathBuf),
 }
 
 impl Default for CrashStates {
@@ -36,8 +44,7 @@ impl Default for CrashStates {
         CrashStates {
             time: Span(Duration::from_secs(60)),
             model: Model::default(),
-            kept: None,
-            tried: None,
+            asked_by: AskedBy::default(),
         }
     }
 }
@@ -49,7 +56,7 @@ impl Scenario {
         self.duration = Span(LOAD_BEFORE_KEPT_STATE).into();
         self.crash_states = Some(
             CrashStates {
-                kept: Some(kept),
+                asked_by: AskedBy::Replay(kept),
                 ..CrashStates::default()
             }
             .into(),

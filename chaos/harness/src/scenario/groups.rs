@@ -108,7 +108,9 @@ impl Serialize for Workload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let single = 4 + usize::from(self.rate.is_some()) + usize::from(self.fresh_keys.is_some());
         let beside = self.beside();
-        let optional = usize::from(self.arguments.is_some()) + usize::from(self.key_size.is_some());
+        let optional = usize::from(self.arguments.is_some())
+            + usize::from(self.operator.is_some())
+            + usize::from(self.key_size.is_some());
         let length = 6 + optional + beside.kinds().count() + if self.groups.is_empty() { single } else { 1 };
         let mut fields = serializer.serialize_struct("Workload", length)?;
         if self.groups.is_empty() {
@@ -134,6 +136,9 @@ impl Serialize for Workload {
         fields.serialize_field("watches", &self.watches)?;
         fields.serialize_field("scans", &self.scans)?;
         fields.serialize_field("sessions", &self.sessions)?;
+        if let Some(operator) = &self.operator {
+            fields.serialize_field("operator", operator)?;
+        }
         if let Some(arguments) = &self.arguments {
             fields.serialize_field("arguments", arguments)?;
         }

@@ -2,16 +2,31 @@
 
 use std::time::Duration;
 
-use engine::groups;
+use engine::groups::{self, ShapeControl};
+use engine::operator::Routine;
 use loadgen::{Arrivals, LoadConfig, Mix, Rate, Workload, WorkloadConfig, WorkloadError};
 use reports::record::{Function, Operation};
 
+use super::model::Arguments;
 use super::{At, Pace, Scenario, Share};
+use crate::testbed::Engine;
 
 /// The load may start operations this much late: that is little compared to the effect of a fault.
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
 impl Scenario {
+    /// What the operator does on its own during a load whose shape changes through `shape`.
+    pub(crate) fn operator_routine(&self, engine: Engine, shape: &ShapeControl) -> Option<Routine> {
+        let is_busy = self
+            .workload
+            .operator
+            .map_or(engine == Engine::Sim, |operator| operator.value);
+        is_busy.then(|| Routine {
+            shape: shape.clone(),
+            transfers: self.workload.arguments == Some(Arguments::Varied),
+        })
+    }
+
     /// The groups of clients, with their times resolved to durations. The failover time has to be known if they refer to it.
     pub(crate) fn client_groups(&self) -> Vec<groups::Group> {
         let failover_time = self.failover_time_or_nominal();

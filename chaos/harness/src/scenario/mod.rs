@@ -94,7 +94,7 @@ pub use crate::syntax::{
 };
 pub(crate) use admit::{MemoryAllowance, Refusal, RunOption, admit, admit_here, admit_options};
 pub(crate) use capacity::Capacity;
-pub(crate) use crash_states::CrashStates;
+pub(crate) use crash_states::{AskedBy, CrashStates};
 pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;

@@ -63,6 +63,9 @@ pub struct Scenario {
     /// The checks that the scenario's file names, and what the command line demands besides.
     #[serde(skip)]
     pub demands: Demands,
+    /// The version of the generator that has drawn the episodes, if one has. A file has either that, or the episodes.
+    #[serde(skip)]
+    pub(crate) drawn_by: Option<u32>,
     /// How much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
     pub(crate) memory_allowance: super::MemoryAllowance,
@@ -150,6 +153,9 @@ with_list!(with_fields_of_workloads! {
         pub scans: Spanned<u32>,
         /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
         pub sessions: Spanned<u32>,
+        /// Whether an operator lists the members, asks for what must be refused, and adds, moves and removes learners that never start. Only
+        /// `raft` supports it. By default, only the simulator has one.
+        pub(crate) operator: Option<Spanned<bool>>,
         /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
         pub(crate) arguments: Option<Arguments>,
     }
@@ -170,6 +176,7 @@ with_list!(with_fields_of_workloads! {
         watches: 1.into(),
         scans: 1.into(),
         sessions: 1.into(),
+        operator: None,
         arguments: None,
     }
 });
@@ -184,7 +191,8 @@ pub(crate) enum Arguments {
     /// A few ordinary values.
     #[default]
     Fixed,
-    /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API.
+    /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API. The simulator also makes limits of the
+    /// store small.
     Varied,
 }
 

@@ -172,3 +172,41 @@ fn a_step_begins_in_the_instant_of_its_event_and_a_stop_delays_no_other_step() {
     );
     assert_eq!(stop.doubt(), None);
 }
+
+/// The nodes of a role in each episode that has it.
+fn nodes_in_role(record: &RunRecord, role: &str) -> Vec<String> {
+    record
+        .episodes
+        .runs
+        .iter()
+        .filter_map(|run| Some(run.roles.get(role)?.join("+")))
+        .collect()
+}
+
+#[test]
+fn an_episode_inherits_the_node_that_was_hit_last_and_the_roles_by_name() {
+    let pair = "- { name: first, roles: { x: random, y: random }, steps: [pause: { target: x, for: 1T }, kill: { target: y, for: 2T }] }\n\
+         - { name: next, wait: false, roles: { hit: previous.target, same: previous.x, old: leader }, steps: [pause: { target: old, for: 1T }] }\n";
+    let scenario = scenario(&pair.repeat(4));
+    let (record, _) = Run::new(
+        &scenario,
+        testkit::seed(),
+        StopConditions::of(&Demands::default(), false),
+        None,
+    )
+    .finish();
+    let [x, y, hit, same, old] = ["x", "y", "hit", "same", "old"].map(|role| nodes_in_role(&record, role));
+    assert_eq!((x.len(), &hit, &same), (4, &y, &x));
+    assert!(
+        (0..4).all(|pair| old[pair].starts_with('n') && old[pair] != hit[pair] && old[pair] != same[pair]),
+        "{old:?}"
+    );
+}
+
+#[test]
+fn a_role_with_nothing_to_inherit_gets_any_node() {
+    let scenario =
+        scenario("- { name: only, roles: { a: previous.target }, steps: [kill: { target: a, for: 1T }] }\n");
+    let verdict = simulated(&scenario, testkit::seed_or(1)).verdict;
+    assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
+}

@@ -1,7 +1,7 @@
-//! The simulation engine runs a scenario on the server's own replica, log and snapshots, in one thread and in simulated time.
+//! The simulation engine runs a scenario on the server's own services, replica, log and snapshots, in one thread and in simulated time.
 //!
 //! ```text
-//!  scenario ──► faults ───┬─► world ──┬─► node      the server's replica, WAL and snapshots
+//!  scenario ──► faults ───┬─► world ──┬─► node      the server's services, replica, WAL and snapshots
 //!           └─► clients ──┘     │      ├─► disk      loses what was not synced
 //!                               │      ├─► network   connections, partitions, delay, loss
 //!                               │      └─► oracle    invariants, checked after every step
@@ -21,9 +21,13 @@
 mod testbed;
 
 #[cfg(test)]
+mod api_tests;
+#[cfg(test)]
 mod client_tests;
 #[cfg(test)]
 mod episode_tests;
+#[cfg(test)]
+mod exclusion_tests;
 #[cfg(test)]
 mod liveness_tests;
 #[cfg(test)]
@@ -260,6 +264,16 @@ impl Run {
         stops: StopConditions,
         interrupt: Option<watch::Receiver<bool>>,
     ) -> Run {
+        Run::prepare(scenario, seed, stops, interrupt).execute(scenario)
+    }
+
+    /// The run before any node has started.
+    fn prepare(
+        scenario: &Scenario,
+        seed: u64,
+        stops: StopConditions,
+        interrupt: Option<watch::Receiver<bool>>,
+    ) -> Run {
         let nodes = names(scenario);
         let monitor = Monitor::of(nodes.len(), Box::new(|_| {}));
         let plan = scenario.expand();
@@ -271,6 +285,7 @@ impl Run {
             shape: monitor.load_shape().clone(),
             reads_at_every_node: scenario.checks.converges != Within::Off,
             auxiliary: scenario.workload.auxiliary_config(seed),
+            routine: scenario.operator_routine(Engine::Sim, monitor.load_shape()),
             stale_reads: scenario.workload.reads == Reads::Serializable,
             checks_index_order: stops.indexes && scenario.wants_fresh_answers(),
             clocks_are_right: !scenario.has_fault(|effects| effects.skews_clocks),
@@ -283,7 +298,7 @@ impl Run {
         });
         let guarantees = scenario.guarantees(&scenario.given_settings(&[]));
         let probes = scenario.probe_plan(None, &guarantees, AtEachNode::REFERENCE);
-        let mut run = Run {
+        Run {
             nodes: names(scenario),
             prober: Prober::new(SimulatedClients, probes, &probe_key(None)),
             testbed: SimulatedCluster::new(simulation, monitor),
@@ -292,11 +307,14 @@ impl Run {
                 .with_episodes(scenario.episode_plan(seed)),
             plan,
             interrupted: false,
-        };
+        }
+    }
+
+    fn execute(mut self, scenario: &Scenario) -> Run {
         // Nodes log every injected fault, which is of no interest here.
         let no_logs = tracing::subscriber::NoSubscriber::default();
-        tracing::subscriber::with_default(no_logs, || run.run_phases(scenario));
-        run
+        tracing::subscriber::with_default(no_logs, || self.run_phases(scenario));
+        self
     }
 
     fn run_phases(&mut self, scenario: &Scenario) {

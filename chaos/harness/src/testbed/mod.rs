@@ -49,7 +49,6 @@ pub(crate) use proof::{Deviation, Proof};
 pub(crate) use proxy::{Symptom, Traffic};
 pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};
-pub(crate) use simulator::MEMBERSHIP_TIMEOUT;
 
 /// The result of an operation on a cluster.
 pub(crate) type Result<T = ()> = std::result::Result<T, ClusterError>;

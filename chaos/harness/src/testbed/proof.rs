@@ -25,6 +25,8 @@ pub(crate) enum Deviation {
     KilledAfterSigterm,
     /// A power cut found no unsynced data.
     NothingUnsynced,
+    /// A power cut kept unsynced data that the tracer could not see.
+    KeptUnseen,
     /// The node lost data that an earlier process had failed to sync.
     LostFailedSync,
     /// The process ended after a disk error.

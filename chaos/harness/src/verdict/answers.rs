@@ -79,7 +79,7 @@ impl Answers<'_> {
         });
         let mut answers = self.answers.to_vec();
         answers.retain_mut(|answer| match answer {
-            Answer::WatchOpened(_) => true,
+            Answer::WatchOpened(_) | Answer::Limits(_) => true,
             Answer::Changes(message) => counts(&message.node, message.time),
             Answer::Page(page) => counts(&page.node, page.time),
             Answer::StaleScan(scan) => counts(&scan.node, scan.time),
@@ -112,7 +112,8 @@ impl Answers<'_> {
         let basis = Basis {
             indexes: match (scenario.demands.evidence(), until) {
                 // After a loss, the store gives out the same indexes again.
-                (EvidenceLevel::History | EvidenceLevel::Service, _) | (_, Some(_)) => Indexes::Unused,
+                (_, Some(_)) => Indexes::Unused,
+                (EvidenceLevel::History | EvidenceLevel::Service, _) => Indexes::Compared,
                 _ if is_reference => Indexes::OfChanges,
                 _ => Indexes::OfValues,
             },
@@ -163,7 +164,7 @@ impl Answers<'_> {
                 // The store is unknown.
                 Indexes::OfValues
             } else {
-                Indexes::Unused
+                Indexes::Compared
             },
             reads_are_fresh: false,
             scans_are_fresh: true,

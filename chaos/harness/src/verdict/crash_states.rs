@@ -25,6 +25,9 @@ pub(crate) struct TriedStates {
     pub(crate) time: record::Nanos,
     pub(crate) demand: Demand,
     pub(crate) purpose: Purpose,
+    /// Whether the store did not serve after the run, so that no state was tried.
+    #[serde(default)]
+    pub(crate) is_store_down: bool,
     /// Which states were not tried, each with the reason.
     pub(crate) skipped: BTreeSet<String>,
     /// What the states may lack, or have too much of.
@@ -182,13 +185,15 @@ impl TriedStates {
     }
 
     fn is_optional(&self) -> bool {
-        self.purpose == Purpose::Hunt
+        self.is_store_down
+            || self.purpose == Purpose::Hunt
             || (self.purpose == Purpose::Scenario && self.demand != Demand::Writes && self.unseen.is_empty())
     }
 
     /// Why the tries prove nothing, although none has failed.
     pub(crate) fn shortcoming(&self) -> Option<String> {
         Some(match self.failed_controls.first().filter(|_| self.tried == 0) {
+            _ if self.is_store_down => "the store did not serve after the run".to_owned(),
             _ if !self.unseen.is_empty() => {
                 format!("no crash state has {}; {UNSEEN_ADVICE}", self.unseen.join(", "))
             }
@@ -281,5 +286,29 @@ impl TriedStates {
             "the store started on {states}{more}{}{skipped}",
             if skipped.is_empty() { "" } else { "; left out: " }
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_states_of_a_store_that_no_longer_serves_are_named_as_not_checked() {
+        let check = |is_store_down| {
+            TriedStates {
+                is_store_down,
+                ..TriedStates::default()
+            }
+            .check()
+        };
+        assert_eq!(check(false).status, CheckStatus::Inconclusive);
+        assert_eq!(
+            check(true),
+            CheckName::CrashStates.check(
+                CheckStatus::Skipped,
+                "the store did not serve after the run".to_owned()
+            )
+        );
     }
 }

@@ -96,7 +96,7 @@ impl Exploration {
             },
             file_operations: record.file_operations.clone(),
             crash_points: record.crash_points.clone(),
-            crash_states: record.crash_states.clone(),
+            crash_states: record.crash_states.clone().filter(|states| !states.is_store_down),
             long_wait: long_wait(scenario, record),
             suspect: suspect(
                 verdict,

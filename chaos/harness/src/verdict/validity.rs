@@ -8,7 +8,7 @@ use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
 use crate::fault::Data;
 use crate::scenario::{Checks, Scenario, Span};
-use crate::testbed::unreported_damage;
+use crate::testbed::{Deviation, unreported_damage};
 use crate::workloads;
 
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
@@ -86,6 +86,17 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
     });
     let ineffective: Vec<String> = ineffective.collect();
     let (count, effective) = (windows.len(), windows.len() - ineffective.len());
+    // The share allows for faults that find nothing to do. It does not allow for a blind spot, which every later cut has too.
+    let blind = record
+        .deviations
+        .iter()
+        .find(|(_, deviation)| *deviation == Deviation::KeptUnseen);
+    if let Some(window) = blind.and_then(|(fault, _)| windows.get(*fault))
+        && let Some(doubt) = window.doubt()
+    {
+        return CheckName::FaultsEffective
+            .check(CheckStatus::Inconclusive, format!("{}: {doubt}", window.label));
+    }
     let (status, detail) = match scenario.checks.effective_faults {
         _ if ineffective.is_empty() => (
             CheckStatus::Pass,

@@ -1,144 +1,167 @@
 //! The load generator's calls as requests to a simulated node, and the node's replies as answers.
 
-use std::mem::{Discriminant, discriminant};
-use std::sync::Arc;
-
 use bytes::Bytes;
-use prost::Message as _;
-use proto::raft::{Consistency, WatchRequest};
-use proto::storage::command::Kind;
-use proto::storage::{Command, CompareAndSwap, Delete, Put, Stamp};
-use record::OutcomeKind;
-use server::kv::{Applied, Reply as KvReply, Versioned};
-use server::replica::Refusal;
-use server::simulation::{Failure, Found, Query, Read, failure_status};
+use engine::auxiliary;
+use proto::metadata;
+use proto::raft::{
+    BatchCompareAndSwap, BatchDelete, BatchGet, BatchPut, CompareAndSwapRequest, Consistency, DeleteRequest,
+    GetRequest, Operation, OperationError, OperationResult, PutRequest, Stamp, operation::Kind,
+};
 use stores::call::Call;
-use stores::outcome::{Answer, Disposition};
-use stores::raft::client::Raft;
-use stores::target::Target;
+use stores::outcome::Answer;
 use stores::wire::RpcStatus;
+use tonic::Status;
 use tonic::metadata::KeyAndValueRef;
 
-use super::Reply;
+use crate::node::{Reply, Request, Response};
 
-/// A request to a node.
-#[derive(Debug, Clone)]
-pub(crate) enum Request {
-    Write(Bytes),
-    /// Served under the leader's lease, if nodes have leases.
-    Read(Arc<str>),
-    /// Served from the local state of any node, which may be stale.
-    StaleRead(Arc<str>),
-    /// Any other read.
-    Query(Box<Query>, Consistency),
-    Watch(WatchRequest),
+/// The unary request for a call. A read has this `consistency`, and a write that `session`.
+pub(super) fn unary(call: &Call, session: Option<Stamp>, consistency: Consistency) -> Request {
+    Request::Client(match call.clone() {
+        Call::Get { key } => auxiliary::Request::Get(GetRequest {
+            key: String::from(&*key),
+            consistency: consistency.into(),
+        }),
+        Call::Put { key, value } => auxiliary::Request::Put(PutRequest {
+            key: String::from(&*key),
+            value,
+            session,
+        }),
+        Call::Cas { key, expected, value } => auxiliary::Request::CompareAndSwap(CompareAndSwapRequest {
+            key: String::from(&*key),
+            expected,
+            value,
+            session,
+        }),
+        Call::Delete { key } => auxiliary::Request::Delete(DeleteRequest {
+            key: String::from(&*key),
+            session,
+        }),
+        Call::Scan { .. } => unreachable!("the load has no scans"),
+    })
 }
 
-impl Request {
-    /// The request for a call. Only reads may be stale.
-    pub(super) fn of(call: &Call, stamp: Option<Stamp>, may_be_stale: bool) -> Request {
-        let kind = match call {
-            Call::Get { key } if may_be_stale => return Request::StaleRead(Arc::clone(key)),
-            Call::Get { key } => return Request::Read(Arc::clone(key)),
-            Call::Put { key, value } => Kind::Put(Put {
-                key: String::from(&**key),
-                value: value.clone().into(),
-            }),
-            Call::Cas { key, expected, value } => Kind::CompareAndSwap(CompareAndSwap {
-                key: String::from(&**key),
-                expected: expected.clone().map(Bytes::from),
-                value: value.clone().into(),
-            }),
-            Call::Delete { key } => Kind::Delete(Delete {
-                key: String::from(&**key),
-            }),
-            Call::Scan { .. } => unreachable!("the load has no scans"),
-        };
-        Request::write(kind, stamp)
-    }
-
-    pub(super) fn write(kind: Kind, stamp: Option<Stamp>) -> Request {
-        let command = Command {
-            kind: Some(kind),
-            stamp,
-            ..Command::default()
-        };
-        Request::Write(command.encode_to_vec().into())
-    }
-}
-
-/// The answer in a reply, or how a client reacts to the error.
-pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
-    let text = |value: Option<Bytes>| {
-        let value = value?;
-        Some(
-            str::from_utf8(&value)
-                .map_or_else(|_| String::from_utf8_lossy(&value).into_owned(), str::to_owned),
-        )
+/// The same as the operation `id` of a batch.
+pub(super) fn batched(id: u64, call: &Call, session: Option<Stamp>, consistency: Consistency) -> Request {
+    let kind = match call.clone() {
+        Call::Get { key } => Kind::Get(BatchGet {
+            key: String::from(&*key),
+            consistency: consistency.into(),
+        }),
+        Call::Put { key, value } => Kind::Put(BatchPut {
+            key: String::from(&*key),
+            value: value.into(),
+        }),
+        Call::Cas { key, expected, value } => Kind::CompareAndSwap(BatchCompareAndSwap {
+            key: String::from(&*key),
+            expected: expected.map(Bytes::from),
+            value: value.into(),
+        }),
+        Call::Delete { key } => Kind::Delete(BatchDelete {
+            key: String::from(&*key),
+        }),
+        Call::Scan { .. } => unreachable!("the load has no scans"),
     };
-    match reply {
-        Reply::Found(Found {
-            read: Read::Key(Versioned { value, index }),
-            ..
-        }) => Ok(Answer::Read {
-            value: text(value),
-            index,
-        }),
-        Reply::Applied(Applied { index, reply }) => Ok(match reply {
-            KvReply::Delete { existed } => Answer::Deleted { index, existed },
-            KvReply::Swapped => Answer::Swapped { index },
-            KvReply::NotSwapped(Versioned { value, index }) => Answer::Mismatch {
-                current: text(value),
-                index,
+    Request::Batch(Operation {
+        id,
+        kind: Some(kind),
+        session,
+    })
+}
+
+/// The answer to a request with the term of its node, or the error as the client of real runs gets it. The index of a new session is its id.
+pub(super) fn answer(request: &Request, reply: Reply) -> Result<(Answer, u64), RpcStatus> {
+    use auxiliary::Response as To;
+    let (header, answer) = match (request, *reply.map_err(|error| of_status(&error))?) {
+        (_, Response::Client(To::Get(get))) => (
+            get.header,
+            Answer::Read {
+                value: get.found.then_some(get.value),
+                index: get.index,
             },
-            _ => Answer::Written { index },
-        }),
-        Reply::Refused(Refusal::NotLeader(_)) | Reply::Replaced(_) => Err(Disposition::Redirect),
-        Reply::Refused(_) => Err(Disposition::Again),
-        Reply::Unknown => Err(Disposition::Ambiguous(OutcomeKind::Unsure)),
-        Reply::Found(_) | Reply::Watching | Reply::Changes(_) => {
-            unreachable!("the load neither scans nor watches")
+        ),
+        (_, Response::Client(To::Put(put))) => (put.header, Answer::Written { index: put.index }),
+        (_, Response::Client(To::OpenSession(opened))) => (
+            opened.header,
+            Answer::Written {
+                index: opened.session_id,
+            },
+        ),
+        (_, Response::Client(To::Delete(delete))) => (
+            delete.header,
+            Answer::Deleted {
+                index: delete.index,
+                existed: delete.existed,
+            },
+        ),
+        (_, Response::Client(To::CompareAndSwap(swap))) if swap.swapped => {
+            (swap.header, Answer::Swapped { index: swap.index })
         }
-    }
+        (_, Response::Client(To::CompareAndSwap(swap))) => (
+            swap.header,
+            Answer::Mismatch {
+                current: swap.current,
+                index: swap.index,
+            },
+        ),
+        (Request::Batch(Operation { kind: Some(kind), .. }), Response::Batch(mut batch)) => {
+            (batch.header, of_result(kind, batch.results.remove(0))?)
+        }
+        (_, other) => unreachable!("{other:?} answers no call of the load"),
+    };
+    Ok((answer, header.map_or(0, |header| header.term)))
 }
 
-/// The [`disposition`] for each failed reply so far, since making and reading an error is slow.
-#[derive(Default)]
-pub(crate) struct Dispositions(Vec<(Option<Refusal>, Discriminant<Reply>, Disposition)>);
-
-impl Dispositions {
-    /// The disposition for a reply, if it stands for a `failure`. The term and the name of the leader in the error make no difference.
-    pub(crate) fn of(
-        &mut self,
-        reply: &Reply,
-        failure: impl FnOnce() -> Option<Failure>,
-    ) -> Option<Disposition> {
-        let refusal = match reply {
-            Reply::Refused(refusal) => Some(*refusal),
-            _ => None,
-        };
-        let kind = discriminant(reply);
-        if let Some((.., known)) = self.0.iter().find(|known| (known.0, known.1) == (refusal, kind)) {
-            return Some(*known);
-        }
-        let found = disposition(failure()?);
-        self.0.push((refusal, kind, found));
-        Some(found)
+fn of_result(kind: &Kind, result: OperationResult) -> Result<Answer, RpcStatus> {
+    let OperationResult {
+        index,
+        done,
+        value,
+        error,
+        ..
+    } = result;
+    if let Some(OperationError {
+        code,
+        message,
+        outcome,
+        leader_id,
+        ..
+    }) = error
+    {
+        let fields = [(metadata::OUTCOME, outcome), (metadata::LEADER_ID, leader_id)];
+        let metadata = fields.map(|(name, value)| (name.to_owned(), value)).into();
+        return Err(RpcStatus {
+            code,
+            message,
+            metadata,
+        });
     }
+    let value = value.map(|value| String::from_utf8_lossy(&value).into_owned());
+    Ok(match kind {
+        Kind::Get(_) => Answer::Read {
+            value: value.filter(|_| done),
+            index,
+        },
+        Kind::Put(_) => Answer::Written { index },
+        Kind::Delete(_) => Answer::Deleted { index, existed: done },
+        Kind::CompareAndSwap(_) if done => Answer::Swapped { index },
+        Kind::CompareAndSwap(_) => Answer::Mismatch {
+            current: value,
+            index,
+        },
+    })
 }
 
-/// How the client of real runs reacts to the error that the server makes of a failure.
-fn disposition(failure: Failure) -> Disposition {
-    let status = failure_status(failure);
+fn of_status(status: &Status) -> RpcStatus {
     let fields = status.metadata().iter().filter_map(|field| match field {
         KeyAndValueRef::Ascii(name, value) => {
             Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
         }
         KeyAndValueRef::Binary(..) => None,
     });
-    Raft.disposition(&RpcStatus {
+    RpcStatus {
         code: status.code() as u32,
-        message: String::new(),
+        message: status.message().to_owned(),
         metadata: fields.collect(),
-    })
+    }
 }

@@ -20,12 +20,6 @@ impl Clients {
         self.groups.is_some()
     }
 
-    /// Whether this is the current attempt of an operation of a group.
-    pub(crate) fn is_of_group(&mut self, ticket: Ticket) -> bool {
-        let op = self.in_flight.get_mut(ticket);
-        op.is_some_and(|op| matches!(op.route, Route::Group(_)))
-    }
-
     /// When the groups may start their next operation, while the load lasts.
     pub(crate) fn next_due(&self) -> Option<Nanos> {
         self.groups.as_ref().filter(|_| !self.has_ended)?.next_due()
@@ -50,7 +44,7 @@ impl Clients {
     }
 
     /// An attempt of a group has failed. `leader` is the node that its error names as the leader. Returns nothing for other attempts.
-    pub(crate) fn failed_in_group(
+    pub(super) fn failed_in_group(
         &mut self,
         ticket: Ticket,
         error: Disposition,

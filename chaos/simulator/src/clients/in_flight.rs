@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 use engine::groups::Started;
 use engine::history::EventTemplate;
-use proto::storage::Stamp;
+use proto::raft::Stamp;
 use record::Nanos;
 use stores::call::Call;
 
@@ -28,6 +28,8 @@ pub(super) struct Pending {
     /// What the history records of the operation, if any.
     pub(super) recorded: Option<Recorded>,
     pub(super) request: Request,
+    /// Whether it is a read that any node serves from its local state.
+    pub(super) is_stale_read: bool,
     pub(super) route: Route,
     /// The session of the operation, if any, in which retries are safe.
     pub(super) stamp: Option<Stamp>,
@@ -46,7 +48,9 @@ pub(super) struct Pending {
 
 impl Pending {
     pub(super) fn is_write(&self) -> bool {
-        matches!(self.request, Request::Write(_))
+        self.recorded
+            .as_ref()
+            .is_none_or(|recorded| recorded.call.is_write())
     }
 }
 

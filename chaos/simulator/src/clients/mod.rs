@@ -14,25 +14,26 @@ mod in_flight;
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
-use engine::KnownKeys;
 use engine::groups::{Group, Groups};
 use engine::history::{EventTemplate, Processes};
 use engine::run::LoadConfig;
 use engine::schedule::{Arrival, Schedule};
 use engine::workload::Workload;
-use proto::storage::command::Kind;
-use proto::storage::{OpenSession, Put, Stamp};
+use engine::{KnownKeys, auxiliary};
+use proto::metadata;
+use proto::raft::{Consistency, OpenSessionRequest, PutRequest, Stamp};
 use record::percentiles::Latencies;
 use record::{Counts, Event, Nanos, OutcomeKind};
 use stores::call::Call;
 use stores::outcome::{Disposition, Failure, Outcome};
+use stores::raft::client::Raft;
+use stores::target::Target as _;
+use stores::wire::RpcStatus;
 
-pub(super) use self::calls::{Dispositions, Request};
 use self::final_reads::FinalReads;
 pub(super) use self::in_flight::Route;
 use self::in_flight::{InFlight, Pending, Recorded};
-use super::node::{Reply, Ticket};
+use super::node::{Reply, Request, Ticket};
 use super::node_selector::NodeSelector;
 use super::sessions::Sessions;
 
@@ -46,8 +47,8 @@ const PROBE_KEY: &str = "whitewater-probe";
 /// The next step of an operation.
 #[derive(Debug)]
 pub(super) enum ClientAction {
-    /// Send the request to this node.
-    Send(Ticket, usize, Request),
+    /// Send the request to this node. Its operation ends at this time.
+    Send(Ticket, usize, Request, Nanos),
     /// Retry after this pause.
     Backoff(Ticket, Nanos),
     /// The operation has ended.
@@ -73,6 +74,10 @@ pub(super) struct Clients {
     next_number: u64,
     /// The load reads the local state of any node, which may be stale.
     stale_reads: bool,
+    /// Reads ask for the lease of the leader.
+    pub(super) has_leases: bool,
+    /// The operations of the history go in batch streams.
+    pub(super) uses_batches: bool,
     processes: Processes,
     known_keys: KnownKeys,
     pub(super) selector: NodeSelector,
@@ -115,6 +120,8 @@ impl Clients {
             backlog: VecDeque::new(),
             next_number: 0,
             stale_reads,
+            has_leases: false,
+            uses_batches: false,
             processes: Processes::starting_at(0),
             known_keys: KnownKeys::new(&workload),
             selector: NodeSelector::default(),
@@ -202,25 +209,21 @@ impl Clients {
 
     /// Writes a key that is not in the history.
     pub(super) fn probe(&mut self, now: Nanos) -> ClientAction {
-        let (key, value) = (PROBE_KEY.into(), Bytes::new());
-        self.write_unrecorded(Kind::Put(Put { key, value }), now)
+        let put = PutRequest {
+            key: PROBE_KEY.into(),
+            ..PutRequest::default()
+        };
+        self.write_unrecorded(auxiliary::Request::Put(put), now)
     }
 
     /// Opens a session for later writes.
     pub(super) fn open_session(&mut self, now: Nanos) -> ClientAction {
-        self.write_unrecorded(Kind::OpenSession(OpenSession {}), now)
+        self.write_unrecorded(auxiliary::Request::OpenSession(OpenSessionRequest {}), now)
     }
 
-    fn write_unrecorded(&mut self, kind: Kind, now: Nanos) -> ClientAction {
+    fn write_unrecorded(&mut self, request: auxiliary::Request, now: Nanos) -> ClientAction {
         let process = self.processes.take();
-        self.submit(
-            process,
-            Route::Leader,
-            None,
-            Request::write(kind, None),
-            None,
-            now,
-        )
+        self.submit(process, Route::Leader, None, Request::Client(request), None, now)
     }
 
     /// Starts an operation of the history. Operations of the load have a time for which they were `planned`.
@@ -236,7 +239,16 @@ impl Clients {
         let template = EventTemplate::of(process, &call, &self.workload).expect("the load has no scans");
         self.record(template.invocation(), now);
         let stamp = call.is_write().then(|| self.sessions.stamp()).flatten();
-        let request = Request::of(&call, stamp, planned.is_some() && self.stale_reads);
+        let consistency = match planned {
+            Some(_) if self.stale_reads => Consistency::Stale,
+            _ if self.has_leases => Consistency::Lease,
+            _ => Consistency::Linearizable,
+        };
+        let request = if self.uses_batches {
+            calls::batched(process + 1, &call, stamp, consistency)
+        } else {
+            calls::unary(&call, stamp, consistency)
+        };
         let recorded = Recorded {
             key,
             call,
@@ -255,8 +267,10 @@ impl Clients {
         stamp: Option<Stamp>,
         now: Nanos,
     ) -> ClientAction {
+        let is_read_of_load = |recorded: &Recorded| recorded.planned.is_some() && !recorded.call.is_write();
         let ticket = self.in_flight.insert(Pending {
             process,
+            is_stale_read: self.stale_reads && recorded.as_ref().is_some_and(is_read_of_load),
             recorded,
             request,
             route,
@@ -277,17 +291,21 @@ impl Clients {
     /// Starts the next attempt, under a new ticket.
     pub(super) fn retry(&mut self, ticket: Ticket) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
-        let any_node = matches!(op.request, Request::StaleRead(_));
         op.node = match op.route {
             Route::Leader => self
                 .selector
-                .choose(op.process, any_node, self.attempts, self.nodes),
+                .choose(op.process, op.is_stale_read, self.attempts, self.nodes),
             Route::Node(node) => node,
             Route::Group(started) => started.node,
         };
         op.is_pending = true;
-        let (node, request) = (op.node, op.request.clone());
-        Some(ClientAction::Send(self.renew_ticket(ticket)?, node, request))
+        let (node, request, deadline) = (op.node, op.request.clone(), op.deadline);
+        Some(ClientAction::Send(
+            self.renew_ticket(ticket)?,
+            node,
+            request,
+            deadline,
+        ))
     }
 
     fn renew_ticket(&mut self, ticket: Ticket) -> Option<Ticket> {
@@ -323,39 +341,65 @@ impl Clients {
         waiting.map(|op| op.ticket).collect()
     }
 
-    /// Handles a response. `leader` is the node that it names as the leader.
+    /// Handles the reply of a node.
     pub(super) fn answered(
         &mut self,
         ticket: Ticket,
         node: usize,
-        term: u64,
         reply: Reply,
-        leader: Option<usize>,
         now: Nanos,
     ) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
+        let (answer, term) = match calls::answer(&op.request, reply) {
+            Ok(answered) => answered,
+            Err(error) => return self.refused(ticket, node, &error, now),
+        };
+        if let Route::Leader = op.route {
+            self.selector.set_leader(op.process, Some(node));
+        }
+        if let Request::Client(auxiliary::Request::OpenSession(_)) = op.request {
+            self.sessions.add(answer.index());
+        }
+        Some(self.end(ticket, Outcome::Ok(answer), Some(term), now))
+    }
+
+    fn refused(
+        &mut self,
+        ticket: Ticket,
+        node: usize,
+        error: &RpcStatus,
+        now: Nanos,
+    ) -> Option<ClientAction> {
+        if matches!(
+            error.field(metadata::REASON),
+            Some(metadata::SESSION_EXPIRED | metadata::REPLY_FORGOTTEN)
+        ) {
+            self.expired = Some(format!(
+                "a write in an open session was refused: {}",
+                error.message
+            ));
+        }
+        let disposition = Raft.disposition(error);
+        // A node that has joined has no name here, but the next number.
+        let number = Raft
+            .leader_hint(error)
+            .0
+            .and_then(|name| name.strip_prefix('n')?.parse::<usize>().ok()?.checked_sub(1));
+        let leader = number.filter(|_| disposition == Disposition::Redirect);
+        let op = self.in_flight.get_mut(ticket)?;
+        if let Route::Group(_) = op.route {
+            return self.failed_in_group(ticket, disposition, leader, now);
+        }
         let leader = leader.filter(|leader| *leader != node && matches!(op.route, Route::Leader));
         // Two nodes may redirect to each other, so the second redirect in a row waits.
         op.was_redirected = leader.is_some() && !op.was_redirected;
-        if let Reply::Applied(applied) = &reply {
-            self.expired = self.sessions.applied(applied);
+        if let Disposition::Redirect | Disposition::Elsewhere = disposition {
+            self.selector.set_leader(op.process, leader);
         }
-        match calls::answer(reply) {
-            Ok(answer) => {
-                if let Route::Leader = op.route {
-                    self.selector.set_leader(op.process, Some(node));
-                }
-                Some(self.end(ticket, Outcome::Ok(answer), Some(term), now))
-            }
-            Err(Disposition::Redirect) => {
-                self.selector.set_leader(op.process, leader);
-                if op.was_redirected {
-                    self.retry(ticket)
-                } else {
-                    self.failed(ticket, Disposition::Redirect, now)
-                }
-            }
-            Err(error) => self.failed(ticket, error, now),
+        if op.was_redirected {
+            self.retry(ticket)
+        } else {
+            self.failed(ticket, disposition, now)
         }
     }
 
@@ -365,7 +409,7 @@ impl Clients {
         if let Route::Group(_) = op.route {
             return self.failed_in_group(ticket, error, None, now);
         }
-        if let Disposition::NotSent | Disposition::Ambiguous(OutcomeKind::Transport) = error {
+        if let Disposition::NotSent | Disposition::Rejected | Disposition::Ambiguous(_) = error {
             // The node may no longer be the leader.
             self.selector.forget_leader(op.process, op.node);
         }

@@ -1,44 +1,13 @@
-//! What a simulated node asks the simulator to do, and its replies to clients.
+//! What a simulated node asks the simulator to do.
 
-use proto::raft::WatchResponse;
+use bytes::Bytes;
 use record::Nanos;
-use server::kv::Applied;
-use server::raft::{Entry, Index, Io, Message, NodeId, Term, Violation};
-use server::replica::{AdminOutcome, Refusal};
-use server::simulation::Found;
-use tonic::Status;
+use server::raft::{Entry, Index, Io, Message, NodeId, Violation};
+
+use super::Reply;
 
 /// Identifies an attempt of a client to execute an operation.
 pub(crate) type Ticket = u64;
-
-/// A response to a client.
-#[derive(Debug, Clone)]
-pub(crate) enum Reply {
-    Applied(Applied),
-    Found(Found),
-    /// Not executed.
-    Refused(Refusal),
-    /// Not executed, because another leader's entry has replaced the write. Names the leader if the node knows it.
-    Replaced(Option<NodeId>),
-    /// The outcome is unknown.
-    Unknown,
-    /// The stream of a watch is open.
-    Watching,
-    /// A message of a watch stream, or the error that ends it.
-    Changes(Box<Result<WatchResponse, Status>>),
-}
-
-/// A request of the operator, by its number in the record.
-#[derive(Debug)]
-pub(crate) struct AdminRequest(pub(crate) usize);
-
-/// The response to an [`AdminRequest`] that a node has begun.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum AdminReply {
-    Outcome(AdminOutcome),
-    /// A snapshot up to this index is on the disk.
-    Snapshot(Index),
-}
 
 /// Why a received snapshot was not installed.
 #[derive(Debug)]
@@ -52,8 +21,16 @@ pub(crate) enum SnapshotError {
 #[derive(Debug, Default)]
 pub(crate) struct Actions {
     pub(crate) send: Vec<(NodeId, Message)>,
-    pub(crate) replies: Vec<(Ticket, Term, Reply)>,
-    pub(crate) admin_replies: Vec<(AdminRequest, Term, AdminReply)>,
+
+    pub(crate) replies: Vec<(Ticket, Reply)>,
+    /// The writes that have reached the replica, with their commands.
+    pub(crate) writes: Vec<(Ticket, Bytes)>,
+    /// The writes that have ended, and whether the client is told that they are in no log entry that takes effect.
+    pub(crate) ended_writes: Vec<(Ticket, bool)>,
+    /// A call has its deadline at this time.
+    pub(crate) deadline: Option<Nanos>,
+    /// The node has begun a membership change before the previous one was safe.
+    pub(crate) changed_too_early: bool,
     /// Followers that need a snapshot.
     pub(crate) snapshots: Vec<NodeId>,
     /// Start a disk write of this many bytes.

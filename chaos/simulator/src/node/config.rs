@@ -1,11 +1,15 @@
 //! The configuration of a simulated node.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use server::raft::{Config, NodeId};
 use server::replica::{Bootstrap, SnapshotLimits};
+use server::simulation::internal::{Directory, Limits};
 use server::simulation::{core_config, min_election_timeout_ms, snapshot_limits};
 
 use crate::settings::Settings;
@@ -17,11 +21,19 @@ const LEASE_MS: u64 = 121;
 /// More than any run writes, so that the log always keeps enough for slow followers.
 const SNAPSHOT_BYTES: u64 = 1 << 40;
 
+/// The port of a node that has not moved.
+const FIRST_PORT: u32 = 7000;
+
 /// The shortest election timeout of nodes with these settings, or without any.
 pub fn election_timeout_ms(settings: Option<&Settings>) -> u64 {
     settings.map_or(MIN_ELECTION_TIMEOUT_MS, |Settings(args)| {
         args.election_timeout.as_millis() as u64
     })
+}
+
+/// The address of the member `name` after so many moves.
+pub(crate) fn address(name: &str, moves: u32) -> String {
+    format!("{name}:{}", FIRST_PORT + moves)
 }
 
 /// Configuration of a node.
@@ -34,6 +46,9 @@ pub(crate) struct NodeConfig {
     /// Timeouts and limits of the Raft core. The fields above replace its identity.
     pub(crate) core: Config,
     pub(crate) snapshots: SnapshotLimits,
+    pub(crate) limits: Limits,
+    /// The name and the address of every node that has run. All nodes share it, in place of their handshakes.
+    pub(crate) directory: Rc<RefCell<BTreeMap<NodeId, (String, String)>>>,
     /// The shortest election timeout that the node reports to its peers, whose leases rely on it.
     pub(crate) min_election_timeout_ms: u64,
 }
@@ -60,6 +75,8 @@ impl NodeConfig {
                 bytes: SNAPSHOT_BYTES,
                 trailing: entries / 4,
             },
+            limits: Limits::USUAL,
+            directory: Rc::default(),
             min_election_timeout_ms: MIN_ELECTION_TIMEOUT_MS,
         }
     }
@@ -81,10 +98,20 @@ impl NodeConfig {
     }
 }
 
+impl Directory for NodeConfig {
+    fn own_name(&self) -> &str {
+        &self.name
+    }
+
+    fn name_and_address(&self, id: NodeId) -> (String, String) {
+        self.directory.borrow().get(&id).cloned().unwrap_or_default()
+    }
+}
+
 impl Bootstrap for NodeConfig {
     fn members(&self) -> Option<Vec<(String, String)>> {
         let names = (1..=self.voters).map(|number| format!("n{number}"));
-        Some(names.map(|name| (name.clone(), name)).collect())
+        Some(names.map(|name| (name.clone(), address(&name, 0))).collect())
     }
 
     fn cluster_id(&self) -> u64 {

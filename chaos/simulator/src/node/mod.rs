@@ -1,8 +1,9 @@
-//! A simulated node: the server's own replica, log and snapshots, driven by events instead of a task.
+//! A simulated node: the server's own services, replica, log and snapshots, driven by events instead of a task.
 //!
 //! Like `server::node`, it passes inputs to the [`Replica`] and executes its effects. It has no time of its own: the simulator sets
 //! its clocks and tells it when a disk write is done.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,48 +11,47 @@ use std::sync::Arc;
 use record::{Nanos, NodeLog, NodeSample, Role};
 use server::kv::Frozen;
 use server::raft::{
-    Change, Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
+    Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
 };
-use server::replica::{Clocks, Effects, PeerInfo, PendingRequest, Replica, RequestIds};
-use server::simulation::WatchCursor;
-use server::simulation::internal::{CommitRecord, LOG_DIR, Storage, commit_group, report_log_space, start};
+use server::replica::{Clocks, Effects, PeerInfo, Replica};
+use server::simulation::internal::{
+    Clients, CommitRecord, LOG_DIR, Service, SlowReads, Storage, commit_group, report_log_space, start,
+    with_limits,
+};
 use server::snapshot::{SnapshotDir, Stored};
 use server::wal::{Wal, WalError, WalOptions};
 
-use self::calls::PendingRead;
+use self::calls::Calls;
+use self::watches::Watch;
 use super::disk::SimDisk;
 
 mod actions;
 mod calls;
 mod config;
+mod limits;
 mod snapshots;
+mod watches;
 
-pub(super) use actions::{Actions, AdminReply, AdminRequest, Reply, SnapshotError, Ticket, consume};
-pub(super) use config::NodeConfig;
+pub(super) use actions::{Actions, SnapshotError, Ticket, consume};
+pub(super) use calls::{Arrival, Reply};
+pub use calls::{Request, Response};
 pub use config::election_timeout_ms;
+pub(super) use config::{NodeConfig, address};
 
 /// Size of a log segment: small, so that even short runs fill several.
 pub(super) const SEGMENT_BYTES: u64 = 256 << 10;
 
-/// The types of pending requests.
-struct Tickets;
-
-impl RequestIds for Tickets {
-    type Write = Ticket;
-    type Read = PendingRead;
-    type Admin = AdminRequest;
-}
-
-impl PendingRequest for PendingRead {}
-
-impl PendingRequest for AdminRequest {}
+/// A node that batches its input serves this many scans and reads of watches in a turn, so that others wait for the next one.
+const SLOW_READS_PER_TURN: u32 = 3;
+/// The time until that turn.
+const NEXT_TURN: Nanos = 20_000;
 
 /// A running process.
 pub(super) struct Node {
     config: NodeConfig,
-    replica: Replica<Tickets>,
+    replica: Replica<Clients>,
     /// Buffer, kept for its memory. Empty between turns.
-    effects: Option<Box<Effects<Tickets>>>,
+    effects: Option<Box<Effects<Clients>>>,
     /// The latest reading of the node's clocks.
     now: Clocks,
     disk: SimDisk,
@@ -79,12 +79,15 @@ pub(super) struct Node {
     connections: BTreeMap<NodeId, Epoch>,
     /// The term and connection in which each follower last installed a snapshot, and its last index.
     snapshots_sent: BTreeMap<NodeId, ((Term, Epoch), Index)>,
-    /// The open watches.
-    watches: Vec<(Ticket, WatchCursor)>,
+    calls: Calls,
+    slow_reads: SlowReads,
+    watches: Vec<Watch>,
     /// Whether input is batched and processed in a [turn](Node::take_turn), as in the real node.
     batches: bool,
     /// A turn has begun: the node has read its clocks and is collecting input.
     in_turn: bool,
+    /// The last turn has left scans or reads of watches to the next.
+    has_slow_reads: bool,
     has_stopped: bool,
 }
 
@@ -145,7 +148,7 @@ impl Node {
             damaged: info.damage.is_some(),
             repaired: info.mended > 0 || had_damaged_snapshot,
         };
-        let limits = config.snapshots;
+        let (limits, store) = (config.snapshots, with_limits(store, config.limits));
         let node = Node {
             config,
             replica: Replica::new(own_id, core, store, last, limits),
@@ -166,9 +169,12 @@ impl Node {
             release: None,
             connections: BTreeMap::new(),
             snapshots_sent: BTreeMap::new(),
+            calls: Calls::default(),
+            slow_reads: SlowReads::default(),
             watches: Vec::new(),
             batches,
             in_turn: false,
+            has_slow_reads: false,
             has_stopped: false,
         };
         Ok((node, recovery))
@@ -283,18 +289,6 @@ impl Node {
         self.has_stopped
     }
 
-    pub(super) fn transfer(&mut self, to: NodeId, request: AdminRequest, actions: &mut Actions) -> bool {
-        let begun = self.replica.transfer(Some(to), request).is_ok();
-        self.after_input(actions);
-        begun
-    }
-
-    pub(super) fn change(&mut self, change: Change, request: AdminRequest, actions: &mut Actions) -> bool {
-        let begun = self.replica.change(change, None, request).is_ok();
-        self.after_input(actions);
-        begun
-    }
-
     /// Proposes the new addresses of other nodes.
     pub(super) fn propose_new_addresses(&mut self, moved: &[(NodeId, String)], actions: &mut Actions) {
         self.replica.propose_moved_address(|_| moved.to_vec());
@@ -319,7 +313,7 @@ impl Node {
             .replica
             .next_turn_at()
             .is_some_and(|time| time <= self.now.monotonic);
-        if self.in_turn || is_due {
+        if self.in_turn || is_due || self.has_slow_reads {
             self.process_turn(actions);
         }
     }
@@ -348,21 +342,46 @@ impl Node {
         self.replica.apply(&mut effects, |entry, store| {
             actions.applied.push((entry.clone(), store.digest()));
         });
-        self.reply(&mut effects, actions);
+        self.service().answer(&mut effects);
         self.handle_snapshot_effects(&mut effects, actions);
-        self.feed_watches(actions);
+        self.serve_slow_reads(actions);
         effects.leadership_changed = false;
         if std::mem::take(&mut effects.configuration_changed) {
             self.disconnect_removed_peers(actions);
         }
         if self.replica.may_stop() {
             self.replica.fail_pending(&mut effects);
-            self.reply(&mut effects, actions);
+            self.service().answer(&mut effects);
+            self.service().reject_slow_reads();
             (self.has_stopped, actions.stopped) = (true, true);
         }
         self.effects = Some(effects);
         self.start_write(actions);
-        actions.turn_by = self.replica.next_turn_at().map(|time| time.as_nanos() as Nanos);
+        self.send_results(actions);
+        let soon = self
+            .has_slow_reads
+            .then(|| self.now.monotonic.as_nanos() as Nanos + NEXT_TURN);
+        actions.turn_by = soon.or(self.replica.next_turn_at().map(|time| time.as_nanos() as Nanos));
+    }
+
+    fn service(&mut self) -> Service<'_> {
+        Service {
+            replica: &mut self.replica,
+            slow_reads: &mut self.slow_reads,
+            directory: &self.config,
+        }
+    }
+
+    fn serve_slow_reads(&mut self, actions: &mut Actions) {
+        self.read_for_watches();
+        self.has_slow_reads = false;
+        if self.slow_reads.is_empty() {
+            return;
+        }
+        let (served, batches) = (Cell::new(0), self.batches);
+        self.service()
+            .serve_slow_reads(|| batches && served.replace(served.get() + 1) + 1 >= SLOW_READS_PER_TURN);
+        self.has_slow_reads = self.feed_watches(actions) || !self.slow_reads.is_empty();
     }
 
     /// Closes the connections to nodes that are no longer members.

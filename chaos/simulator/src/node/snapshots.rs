@@ -3,19 +3,12 @@
 use bytes::Bytes;
 use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
-use server::simulation::internal::measure_disk;
+use server::simulation::internal::{Clients, measure_disk};
 use server::snapshot::{Incoming, Stored};
 
-use super::{Actions, AdminReply, AdminRequest, Node, SnapshotError, Tickets, consume};
+use super::{Actions, Node, SnapshotError, consume};
 
 impl Node {
-    /// Requests a snapshot of everything applied so far.
-    pub(crate) fn request_snapshot(&mut self, request: AdminRequest, actions: &mut Actions) -> bool {
-        let begun = self.replica.request_snapshot(request).is_ok();
-        self.after_input(actions);
-        begun
-    }
-
     /// The newest snapshot and its bytes, for a follower that needs it.
     pub(crate) fn newest_snapshot(&self) -> Option<(Stored, Bytes)> {
         let newest = self.newest.as_ref()?;
@@ -73,7 +66,7 @@ impl Node {
     }
 
     /// Executes the snapshot effects of the replica.
-    pub(super) fn handle_snapshot_effects(&mut self, effects: &mut Effects<Tickets>, actions: &mut Actions) {
+    pub(super) fn handle_snapshot_effects(&mut self, effects: &mut Effects<Clients>, actions: &mut Actions) {
         // Transfers in progress are not aborted.
         effects.stop_snapshot.clear();
         let term = self.core().term();
@@ -114,17 +107,18 @@ impl Node {
             Ok(None) => SnapshotResult::UpToDate,
             Err(_) => SnapshotResult::Failed,
         };
-        let served = self.replica.snapshot_taken(taken);
-        if let Some(stored) = written
-            .as_ref()
-            .ok()
-            .and_then(|new| new.as_ref().or(self.newest.as_ref()))
-        {
-            let (term, reply) = (self.core().term(), AdminReply::Snapshot(stored.meta.last.index));
-            actions
-                .admin_replies
-                .extend(served.into_iter().map(|request| (request, term, reply)));
-        }
+        let newest = match &written {
+            Ok(new) => new
+                .clone()
+                .or_else(|| self.newest.clone())
+                .ok_or_else(String::new),
+            Err(error) => Err(format!(
+                "the snapshot could not be written: {}",
+                record::with_causes(error)
+            )),
+        };
+        self.service()
+            .snapshot_ended(taken, newest.as_ref().map_err(String::clone));
         // A newer snapshot may have arrived from the leader in the meantime.
         if let Ok(Some(stored)) = written
             && self.replica.newest_snapshot() == last
@@ -132,10 +126,5 @@ impl Node {
             self.newest = Some(stored);
         }
         self.after_input(actions);
-    }
-
-    /// The last entry in the newest snapshot.
-    pub(crate) fn snapshot_index(&self) -> Index {
-        self.replica.newest_snapshot().index
     }
 }

@@ -38,6 +38,7 @@ use self::nodes::Nodes;
 pub use self::refusal::is_not_executed;
 use self::scan::Scan;
 use self::session::Session;
+pub use self::session::report_opening;
 use self::short_watch::ShortWatches;
 use self::single::Single;
 use self::watch::Watch;
@@ -278,9 +279,14 @@ impl AuxiliaryClient {
     }
 }
 
-/// The key to which only session client `number` writes.
+/// The key to which only session client `number` writes. Every second one has characters of two and of four bytes.
 pub fn session_key(prefix: &str, number: u32) -> String {
-    format!("{prefix}session-{number}")
+    let suffix = if number.is_multiple_of(2) {
+        ""
+    } else {
+        "-\u{e9}\u{1d11e}"
+    };
+    format!("{prefix}session-{number}{suffix}")
 }
 
 /// The error of a call without a response in time.

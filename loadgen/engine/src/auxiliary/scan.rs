@@ -93,6 +93,7 @@ impl Scan {
         };
         request.set_consistency(match rng.random_range(0..6) {
             0 => Consistency::Stale,
+            1 => Consistency::Lease,
             _ => Consistency::Linearizable,
         });
     }

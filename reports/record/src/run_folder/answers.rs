@@ -6,8 +6,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::{LineReader, LineWriter, RecordError, RunFolder};
 use crate::answers::{ANSWERS_FILE, Answer};
 
-/// The version of the format of a line.
-const SCHEMA: u32 = 1;
+/// The version of the format of a line. Version 1 lacks some kinds of answers and some optional fields, and is read like this one.
+const SCHEMA: u32 = 2;
 
 #[derive(Serialize, Deserialize)]
 struct Line<A> {
@@ -19,9 +19,9 @@ struct Line<A> {
 
 fn known_schema<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
     match u32::deserialize(deserializer)? {
-        SCHEMA => Ok(SCHEMA),
+        1..=SCHEMA => Ok(SCHEMA),
         other => Err(D::Error::custom(format!(
-            "its schema is {other}, and this version reads {SCHEMA}; use a newer version"
+            "its schema is {other}, and this version reads up to {SCHEMA}; use a newer version"
         ))),
     }
 }
@@ -59,19 +59,19 @@ impl RunFolder {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::answers::{OperatorLog, OperatorReply, OperatorRequest};
+    use crate::answers::{OperatorCall, OperatorLog, OperatorReply, OperatorRequest};
     use crate::with_causes;
 
-    const LINE: &str = r#"{"schema":1,"operator":{"begun":3,"request":{"add":"n4"},"reply":"refused"}}"#;
+    const LINE: &str = r#"{"schema":2,"operator":{"begun":3,"request":{"add":"n4"},"reply":"refused"}}"#;
 
     #[test]
-    fn answers_keep_their_format_and_a_later_version_is_refused() {
+    fn answers_of_both_versions_are_read_and_a_later_version_is_refused() {
         let directory = tempfile::tempdir().unwrap();
         let folder = RunFolder::create(directory.path()).unwrap();
         assert_eq!(folder.read_answers().unwrap(), []);
         let log = OperatorLog::default();
         for now in [3, 4] {
-            let call = log.ask(OperatorRequest::Add("n4".into()), now);
+            let call = log.ask(OperatorCall::of(OperatorRequest::Add("n4".into()), now));
             log.answer(call, OperatorReply::Refused);
         }
         folder.write_answers(&log.answers()).unwrap();
@@ -79,7 +79,10 @@ mod tests {
         assert_eq!(std::fs::read_to_string(&path).unwrap().trim_end(), LINE);
         assert_eq!(folder.read_answers().unwrap(), log.answers());
 
-        std::fs::write(&path, LINE.replace(":1,", ":2,") + "\n").unwrap();
+        std::fs::write(&path, LINE.replace(":2,", ":1,") + "\n").unwrap();
+        assert_eq!(folder.read_answers().unwrap(), log.answers());
+
+        std::fs::write(&path, LINE.replace(":2,", ":3,") + "\n").unwrap();
         let error = with_causes(&folder.read_answers().unwrap_err());
         assert!(error.contains("use a newer version"), "{error}");
     }

@@ -171,6 +171,8 @@ fn chaos_lines(judged: &JudgedRun<'_>) -> Vec<Line> {
         .filter(|manifest| view::has_store_file(&manifest.configuration) || has_settings(manifest));
     let store = manifest.and_then(Manifest::store_with_lacks);
     lines.extend(store.map(|store| Line::from(format!("  store:  {store}"))));
+    let limits = run.manifest.as_ref().and_then(view::small_limits);
+    lines.extend(limits.map(|limits| Line::from(format!("  limits: {limits}"))));
     let faults = faults_line(judged);
     lines.extend(Traffic::of(run).map(|traffic| {
         // With faults, their recovery times say more.
@@ -209,7 +211,16 @@ fn faults_line(judged: &JudgedRun<'_>) -> Option<String> {
         return None;
     }
     let effective = faults.iter().filter(|fault| view::effective(fault)).count();
-    let text = format!("  faults: {effective} of {} took effect", faults.len());
+    let drawn = run
+        .manifest
+        .as_ref()
+        .and_then(view::drawn_by)
+        .map(|by| format!(", {by},"));
+    let text = format!(
+        "  faults: {effective} of {}{} took effect",
+        faults.len(),
+        drawn.unwrap_or_default()
+    );
     // A run that was stopped early has no complete recovery times.
     if timeline.halt.is_some() || run.manifest.as_ref().is_some_and(|manifest| manifest.partial) {
         return Some(text);

@@ -184,6 +184,8 @@ fn limited_summary(judged: &JudgedRun<'_>, mut lines: Vec<Line>, limits: &Limits
     lines.push(description(run).into());
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
     lines.extend(store.map(|store| Line::from(format!("  store: {store}"))));
+    let drawn = run.manifest.as_ref().and_then(view::drawn_by);
+    lines.extend(drawn.map(|drawn| Line::from(format!("  episodes: {drawn}"))));
     add_notes(&mut lines, view::notes(run), limits.notes);
     let mut checks: Vec<_> = run.verdict.iter().flat_map(|v| &v.checks).collect();
     // Failed checks first, because not all may fit.

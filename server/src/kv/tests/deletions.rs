@@ -1,7 +1,8 @@
 //! Tombstones: what remains of a deleted key, and for how long.
 
 use super::*;
-use crate::kv::{DELETION_ENTRIES, SCAN_VISITS_MAX};
+use crate::kv::DELETION_ENTRIES;
+use crate::limits::Limits;
 
 #[test]
 fn deleting_an_unknown_key_leaves_no_tombstone() {
@@ -92,7 +93,7 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
 #[test]
 fn a_scan_visits_a_bounded_number_of_keys() {
     let mut store = Store::default();
-    let count = 2 * SCAN_VISITS_MAX as u64 + 10;
+    let count = 2 * Limits::USUAL.scan_visits as u64 + 10;
     for index in 1..=count {
         store.apply(&put(index, &format!("{index:08}"), "x"));
     }

@@ -102,7 +102,7 @@ impl<'a> KnownChanges<'a> {
         let value = match operation.f {
             Function::Write | Function::Cas if happened => written(operation),
             Function::Delete if happened => Some(ABSENT),
-            _ if operation.result == ABSENT && indexes == Indexes::OfValues => None,
+            _ if operation.result == ABSENT && indexes != Indexes::OfChanges => None,
             // The value that a read or a failed compare-and-swap found.
             Function::Read | Function::Cas if operation.result != NOT_REPORTED => Some(operation.result),
             _ => None,

@@ -5,7 +5,7 @@ mod known;
 mod scans;
 mod watches;
 
-use record::Witness;
+use record::{Change, Witness};
 
 use self::known::KnownChanges;
 use super::finding::Finding;
@@ -26,6 +26,9 @@ pub(super) fn check(history: &History, sources: &Sources<'_>, basis: &Basis<'_>)
         return Findings::default();
     }
     let mut known = KnownChanges::of(history, basis.indexes);
+    if !basis.indexes.are_ordered() {
+        return compare(known, sources);
+    }
     // All changes are collected first, since each check compares with all of them.
     let followed = watches::read(&mut known, &sources.watches);
     let contradicted = scans::read(&mut known, &sources.scans);
@@ -35,6 +38,26 @@ pub(super) fn check(history: &History, sources: &Sources<'_>, basis: &Basis<'_>)
             Err(witness) => Some(Finding::Violation(witness)),
         },
         scans: contradicted.or_else(|| scans::check(&known, &sources.scans)),
+        exactly_once: known.applied_twice(),
+    }
+}
+
+/// Finds two changes with one index, and one change with two.
+fn compare<'a>(mut known: KnownChanges<'a>, sources: &Sources<'a>) -> Findings {
+    let mut contradiction = |changes: &'a [Change], node: &'a str, time| {
+        changes.iter().find_map(|change| {
+            known
+                .has_key(&change.key)
+                .then(|| known.add(change, node, time).err())?
+        })
+    };
+    let mut messages = sources.watches.iter().flat_map(|watch| &watch.messages);
+    let watches = messages.find_map(|message| contradiction(&message.changes, &message.node, message.time));
+    let mut answers = sources.scans.iter().map(|scan| scan.answer);
+    let scans = answers.find_map(|scan| contradiction(&scan.entries, &scan.node, scan.time));
+    Findings {
+        watches: watches.map(Finding::Violation),
+        scans,
         exactly_once: known.applied_twice(),
     }
 }

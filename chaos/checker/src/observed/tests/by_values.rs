@@ -1,17 +1,17 @@
 //! Small records that only values and real time can judge: each has a wrong answer, and a twin with a right one.
 
 use record::answers::{
-    Answer, Cause, Done, OperatorCall, OperatorReply, OperatorRequest, OperatorResult, Page, Refusal,
-    Refused, SessionAnswer, SessionReply, WatchOpened,
+    Answer, Cause, Done, Invalid, OperatorCall, OperatorReply, OperatorRequest, OperatorResult, Page,
+    Refusal, Refused, SESSIONS_LIMIT, SessionAnswer, SessionReply, WatchOpened,
 };
 use record::{
-    Change, Check, CheckStatus, Event, EventKind, Function, Nanos, Observation, ScanAnswer, Value,
-    WatchMessage,
+    Change, Check, CheckStatus, Event, EventKind, Function, Nanos, Observation, ScanAnswer, StampReply,
+    StampedAnswer, Value, WatchMessage,
 };
 
 use super::BY_VALUES;
 use crate::history::History;
-use crate::internal::{Basis, check_answers};
+use crate::internal::{Basis, Indexes, check_answers};
 
 /// A record, from lines that each begin with two times. `a=1` is a value of a key, and `a=` its absence.
 #[derive(Default)]
@@ -46,6 +46,11 @@ impl Record {
         let basis = Basis {
             settled_at: text.contains("settled").then_some(90),
             scans_are_fresh: !text.contains("weak"),
+            indexes: if text.contains("compared") {
+                Indexes::Compared
+            } else {
+                Indexes::Unused
+            },
             ..BY_VALUES
         };
         check_answers(&history, &record.observations, &record.answers, &basis)
@@ -73,7 +78,29 @@ impl Record {
             entries: changes(words),
         };
         let answer = match what {
-            "settled" | "weak" => return,
+            "settled" | "weak" | "compared" => return,
+            "limit" => Answer::Limits([(SESSIONS_LIMIT.to_owned(), number(0))].into()),
+            // The first time is the sequence number.
+            "stamped" => {
+                let reply = words[0].parse().map_or(StampReply::Expired, StampReply::Done);
+                let (session, sequence, key) = (7, begun, "a".to_owned());
+                return self.observations.push(Observation::Stamped(StampedAnswer {
+                    session,
+                    sequence,
+                    key,
+                    time,
+                    node,
+                    reply,
+                }));
+            }
+            // The first time is the id of the session.
+            "spare" => Answer::Session(SessionAnswer {
+                session: begun,
+                key: "a".to_owned(),
+                time,
+                node,
+                says: session_reply(begun, words),
+            }),
             "write" | "maybe" | "failed" | "read" | "swap" | "unsent" => {
                 return self.operation((begun, time), what, words);
             }
@@ -174,6 +201,7 @@ impl Record {
 fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
     match words {
         ["opened"] => SessionReply::Opened,
+        ["maybe"] => SessionReply::MaybeOpened,
         ["closed", existed] => SessionReply::Closed {
             existed: existed.parse().unwrap(),
         },
@@ -190,11 +218,22 @@ fn session_reply(begun: Nanos, words: &[&str]) -> SessionReply {
     }
 }
 
-/// `n1` answers requests about `n4`, and `n2` lists the members.
+/// `n1` answers requests about `n4`, and `n2` lists the members. After the first word, `if=5` is a condition, `index=5` the index of a
+/// committed list, `at=x` an address, and `invalid` marks a request that must be refused.
 fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> OperatorCall {
     let member = "n4".to_owned();
     let listed = |role| Vec::from_iter((words[0] == role).then(|| "n4".to_owned()));
+    let option = |name: &str| {
+        words
+            .iter()
+            .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+    };
     let (request, node, says) = match what {
+        "move" => (
+            OperatorRequest::Move(member, "new".to_owned()),
+            "n1",
+            OperatorResult::Changed,
+        ),
         "add" => (OperatorRequest::Add(member), "n1", OperatorResult::Changed),
         "promote" => (OperatorRequest::Promote(member), "n1", OperatorResult::Changed),
         "remove" => (OperatorRequest::Remove(member), "n1", OperatorResult::Changed),
@@ -209,6 +248,11 @@ fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> O
             OperatorResult::Members {
                 voters: listed("voter"),
                 others: listed("learner"),
+                addresses: option("at")
+                    .map(|at| ("n4".to_owned(), at.to_owned()))
+                    .into_iter()
+                    .collect(),
+                committed: option("index").map(|index| index.parse().unwrap()),
             },
         ),
     };
@@ -225,6 +269,8 @@ fn operator_call((begun, time): (Nanos, Nanos), what: &str, words: &[&str]) -> O
     OperatorCall {
         begun,
         request,
+        expected: option("if").map(|index| index.parse().unwrap()),
+        invalid: words.contains(&"invalid").then_some(Invalid::WasRemoved),
         reply,
     }
 }
@@ -277,7 +323,20 @@ const CASES: &[(&str, &str)] = &[
     ("1 2 session closed {false|true}", "did not know session 7"),
     ("1 2 session {accepted|opened}", "which was closed"),
     ("0 9 forgotten {4|5}", "only acknowledged those up to 4"),
+    ("1 2 stamped 5; 1 3 stamped {6|5}", "was entry 5 by n1"),
+    ("1 2 stamped 5; 1 3 stamped 5; 2 9 stamped {expired|6}", "which was in use"),
+    ("0 0 limit 4; 1 2 stamped 5; 1 3 stamped 5; 20 4 spare opened; 21 {1|5} spare opened; 2 9 stamped expired", "which was in use"),
+    ("0 0 limit 4; 1 2 stamped 5; 1 3 stamped 5; 20 4 spare opened; 0 {10|1} spare maybe; 2 9 stamped expired", "which was in use"),
+    ("0 0 limit 2; 1 2 stamped 5; 1 3 stamped 5; 2 8 stamped expired; 2 9 stamped {6|expired}", "which had expired"),
+    // Indexes that are only compared.
+    ("1 2 write a=1; 0 8 watch 1 a=1@4; 3 9 scan a=1@{5|4}; 0 0 compared", "as entry 4 and as entry 5"),
+    ("1 2 write a=1; 1 2 write b=1; 3 9 scan a=1@4 b=1@{4|3}; 0 0 compared", "entry 4 was"),
     // Operators.
+    ("1 2 remove done; 3 4 add {done|unknown} invalid", "had been listed as removed"),
+    ("1 2 add done if=5; 3 4 promote done if={5|6}", "had added n4 in that one"),
+    ("1 2 add unknown; 3 4 members none index=5; 5 6 members learner index={5|6}", "in the committed configuration at index 5"),
+    ("1 2 add done; 3 4 move {refused|unknown}; 5 6 members learner at=new", "no request can have moved it"),
+    ("1 2 add done; 3 4 move done; 5 6 write a=1; 7 8 members learner at={old|new}", "had moved it"),
     ("1 2 add {done|unknown}; 3 4 add done", "had already added it"),
     ("1 2 add done; 3 4 remove {done|refused}; 5 6 promote done", "had already removed it"),
     ("1 2 add {refused|unknown}; 3 4 promote done", "every request to add it had been refused"),

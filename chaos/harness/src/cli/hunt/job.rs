@@ -18,7 +18,7 @@ use super::processes::Ran;
 use crate::cli::scheduler::Slot;
 use crate::panics;
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
-use crate::scenario::{CrashStates, Scenario, Span};
+use crate::scenario::{AskedBy, CrashStates, Scenario, Span};
 use crate::sim;
 use crate::verdict::Exploration;
 use tracer::Model;
@@ -218,8 +218,7 @@ impl Hunter<'_> {
                     CrashStates {
                         time,
                         model,
-                        kept: None,
-                        tried: Some(points.tried_states.clone()),
+                        asked_by: AskedBy::Hunt(points.tried_states.clone()),
                     }
                     .into()
                 });

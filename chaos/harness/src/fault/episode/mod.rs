@@ -37,7 +37,8 @@ const WITHIN_DEFAULT: Time = Time::Relative(5_000);
 pub(crate) struct Episode {
     /// The name of the episode in reports: lower-case letters, digits and hyphens. Several episodes may share a name.
     pub(crate) name: Spanned<String>,
-    /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are bound once, when the episode begins.
+    /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are bound once, when the episode begins. With
+    /// `a: previous.target`, it follows up on the node that the episode before hit last.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) roles: BTreeMap<String, Spanned<Nodes>>,
     /// The faults. A step begins with the episode, unless it refers to an earlier one.

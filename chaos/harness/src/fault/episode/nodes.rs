@@ -11,6 +11,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::syntax::{Spanned, Target};
 
+/// What the name of an inherited role begins with. No role has a dot in its name.
+const PREVIOUS: &str = "previous.";
+/// In an inherited role: the target of the step that ended last.
+pub(super) const LAST_TARGET: &str = "target";
+
 /// One name for nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NodeSelector {
@@ -22,6 +27,8 @@ pub(crate) enum NodeSelector {
     Rest,
     /// The node of the event in the step's `on`.
     Source,
+    /// In `roles`: a node that had this role in the episode before, or as [`LAST_TARGET`], the one that was hit last there.
+    Previous(String),
     /// A key of `roles`.
     Role(String),
 }
@@ -80,11 +87,20 @@ impl Nodes {
 
     /// How many nodes the selectors match at most, in a cluster of `nodes`.
     pub(crate) fn count_max(&self, roles: &BTreeMap<String, Spanned<Nodes>>, nodes: usize) -> usize {
-        let is_chosen = |role: &&Spanned<Nodes>| matches!(role.0[..], [NodeSelector::Target(target)] if NodeSelector::is_one(target) && !matches!(target, Target::Node(_)));
+        let is_chosen = |role: &&Spanned<Nodes>| match role.0[..] {
+            [NodeSelector::Target(target)] => {
+                NodeSelector::is_one(target) && !matches!(target, Target::Node(_))
+            }
+            [NodeSelector::Previous(_)] => true,
+            _ => false,
+        };
         let count = |who: &NodeSelector| match who {
             NodeSelector::Target(target) => target.count(nodes),
             NodeSelector::Rest => nodes.saturating_sub(roles.values().filter(is_chosen).count()),
-            NodeSelector::Successor | NodeSelector::Source | NodeSelector::Role(_) => 1,
+            NodeSelector::Successor
+            | NodeSelector::Source
+            | NodeSelector::Previous(_)
+            | NodeSelector::Role(_) => 1,
         };
         self.members(roles)
             .into_iter()
@@ -101,7 +117,10 @@ impl From<&str> for NodeSelector {
         match (special, Target::from_str(word)) {
             (Some((_, who)), _) => who,
             (None, Ok(target)) => NodeSelector::Target(target),
-            (None, Err(())) => NodeSelector::Role(word.to_owned()),
+            (None, Err(())) => match word.strip_prefix(PREVIOUS) {
+                Some(role) => NodeSelector::Previous(role.to_owned()),
+                None => NodeSelector::Role(word.to_owned()),
+            },
         }
     }
 }
@@ -113,6 +132,7 @@ impl fmt::Display for NodeSelector {
             NodeSelector::Successor => f.write_str("successor"),
             NodeSelector::Rest => f.write_str("rest"),
             NodeSelector::Source => f.write_str("source"),
+            NodeSelector::Previous(role) => write!(f, "{PREVIOUS}{role}"),
             NodeSelector::Role(name) => f.write_str(name),
         }
     }
@@ -176,7 +196,7 @@ impl JsonSchema for Nodes {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "Nodes in an episode: a role; a target such as `leader` or `n2`; `successor`, the next leader; `rest`, the nodes without a role of their own; `source`, the node of the event in `on`; or a list of these.",
+            "description": "Nodes in an episode: a role; a target such as `leader` or `n2`; `successor`, the next leader; `rest`, the nodes without a role of their own; `source`, the node of the event in `on`; in `roles`, `previous.target`, the node that the episode before hit last, or `previous.` and one of its roles; or a list of these.",
             "anyOf": [{ "type": "string" }, { "type": "array", "minItems": 1, "items": { "type": "string" } }],
         })
     }

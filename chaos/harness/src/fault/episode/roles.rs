@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use rand::seq::IndexedRandom;
 use reports::record::Nanos;
 
+use super::nodes::LAST_TARGET;
 use super::{NodeSelector, Nodes};
 use crate::fault::target::{TargetPicker, needs_leader};
 use crate::syntax::{Occurrence, Spanned, Target};
@@ -18,6 +20,10 @@ pub(super) struct Roles {
     /// The election that gives the successor.
     succession: Awaited,
 }
+
+/// What an episode leaves to the next: the nodes of each of its roles, of its successor, and of its [`LAST_TARGET`].
+#[derive(Default)]
+pub(super) struct Inheritance(BTreeMap<String, Vec<usize>>);
 
 /// Why a selector matches no node.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,20 +42,28 @@ pub(super) struct Choice<'a> {
 
 impl Roles {
     /// Binds the roles now. A node name and `leader` resolve to that node; every other single-node role gets a node that has no role yet.
-    /// Without a leader, `leader` is treated as `random`.
+    /// Without a leader, or if that has inherited a role, `leader` is treated as `random`. So is a role with nothing to inherit.
     pub(super) fn bind(
         roles: &BTreeMap<String, Spanned<Nodes>>,
+        inheritance: &Inheritance,
         testbed: &impl Testbed,
         picker: &mut TargetPicker,
     ) -> Roles {
         let (running, leader, monitor) = (testbed.running(), testbed.leader(), testbed.monitor());
         let mut targets = Vec::new();
-        let mut bound = BTreeMap::new();
+        let (mut bound, mut taken) = (BTreeMap::new(), Vec::new());
         for (name, nodes) in roles {
             let mut others = Vec::new();
             for who in &nodes.0 {
                 match who {
                     NodeSelector::Target(target) => targets.push((name, *target)),
+                    NodeSelector::Previous(role) => match inheritance.choose(role, &taken, picker) {
+                        Some(node) => {
+                            taken.push(node);
+                            others.push(NodeSelector::Target(named(node)));
+                        }
+                        None => targets.push((name, Target::Random)),
+                    },
                     other => others.push(other.clone()),
                 }
             }
@@ -63,9 +77,9 @@ impl Roles {
             Target::Follower => 3,
             Target::Random | Target::All | Target::Minority | Target::Majority => 4,
         });
-        let mut taken = Vec::new();
+        let has_free_leader = leader.is_some_and(|leader| !taken.contains(&leader));
         for (name, target) in targets {
-            let target = if target == Target::Leader && leader.is_none() {
+            let target = if target == Target::Leader && !has_free_leader {
                 Target::Random
             } else {
                 target
@@ -151,6 +165,8 @@ impl Roles {
             NodeSelector::Successor => {
                 vec![successor().ok_or_else(|| Missing::Yet("no successor was elected".to_owned()))?]
             }
+            // It is resolved when the roles are bound.
+            NodeSelector::Previous(_) => Vec::new(),
             NodeSelector::Source => choice.source.into_iter().collect(),
             NodeSelector::Rest => {
                 let has_role = |node: &usize| self.taken.contains(node) || Some(*node) == successor();
@@ -176,19 +192,47 @@ impl Roles {
         Ok(nodes)
     }
 
-    /// The names of the nodes in each role so far, and of the successor if there is one.
+    /// The nodes in each role so far, and the successor if there is one.
+    fn nodes(&self, testbed: &impl Testbed, choice: &mut Choice<'_>) -> BTreeMap<String, Vec<usize>> {
+        let roles = self.bound.keys().map(|name| NodeSelector::Role(name.clone()));
+        let known = roles.chain([NodeSelector::Successor]).filter_map(|who| {
+            let nodes = self.find_one(&who, testbed, choice).unwrap_or_default();
+            (who != NodeSelector::Successor || !nodes.is_empty()).then(|| (who.to_string(), nodes))
+        });
+        known.collect()
+    }
+
+    /// The same by their names.
     pub(super) fn describe(
         &self,
         testbed: &impl Testbed,
         choice: &mut Choice<'_>,
     ) -> BTreeMap<String, Vec<String>> {
-        let roles = self.bound.keys().map(|name| NodeSelector::Role(name.clone()));
-        let known = roles.chain([NodeSelector::Successor]).filter_map(|who| {
-            let nodes = self.find_one(&who, testbed, choice).unwrap_or_default();
-            let names: Vec<String> = nodes.into_iter().map(|node| testbed.name(node)).collect();
-            (who != NodeSelector::Successor || !names.is_empty()).then(|| (who.to_string(), names))
-        });
-        known.collect()
+        let names = |nodes: Vec<usize>| nodes.into_iter().map(|node| testbed.name(node)).collect();
+        let roles = self.nodes(testbed, choice).into_iter();
+        roles.map(|(role, nodes)| (role, names(nodes))).collect()
+    }
+
+    /// What the next episode inherits from this one, which has hit these nodes last.
+    pub(super) fn bequeath(
+        &self,
+        last_target: Vec<usize>,
+        testbed: &impl Testbed,
+        choice: &mut Choice<'_>,
+    ) -> Inheritance {
+        let mut roles = self.nodes(testbed, choice);
+        roles.entry(LAST_TARGET.to_owned()).or_insert(last_target);
+        Inheritance(roles)
+    }
+}
+
+impl Inheritance {
+    /// One of the nodes of a role that is not `taken`, or else one of the last target.
+    fn choose(&self, role: &str, taken: &[usize], picker: &mut TargetPicker) -> Option<usize> {
+        [role, LAST_TARGET].into_iter().find_map(|role| {
+            let free = Vec::from_iter(self.0.get(role)?.iter().filter(|node| !taken.contains(node)));
+            free.choose(picker.rng()).map(|node| **node)
+        })
     }
 }
 

@@ -15,6 +15,7 @@ use engine::groups::Shape;
 use record::{EpisodeRun, Episodes, LoadChange, Nanos, ServiceWait};
 
 use super::order::{Faults, Order, Wakeup};
+use super::roles::Inheritance;
 use super::steps::{POLL_INTERVAL, Steps};
 use super::{Episode, Step};
 use crate::fault::Obligations;
@@ -54,6 +55,8 @@ pub(crate) struct Series {
     load: Option<LoadChange>,
     /// The number of episodes that had run before the last probes.
     probed_after: usize,
+    /// What the last episode has left to the next.
+    inheritance: Inheritance,
     record: Episodes,
 }
 
@@ -95,6 +98,7 @@ impl Series {
             upcoming: (0, 0),
             load: None,
             probed_after: 0,
+            inheritance: Inheritance::default(),
             record: Episodes::default(),
         }
     }
@@ -176,6 +180,7 @@ impl Series {
                     if order.is_some() || record.ended.is_none() {
                         return order;
                     }
+                    self.inheritance = steps.bequeath(testbed);
                     if steps.is_stuck {
                         self.restore_load(testbed);
                         self.close()
@@ -278,6 +283,7 @@ impl Series {
             (plan.listed, 0),
             plan.failover_time,
             plan.seed,
+            &self.inheritance,
             testbed,
         );
         steps.holds = true;
@@ -314,7 +320,14 @@ impl Series {
                 .sum();
             let first_line = (plan.listed + plan.background.len() + before, repetition);
             let seed = plan.seed_of(index, repetition);
-            let mut steps = Steps::begin(episode.clone(), first_line, plan.failover_time, seed, testbed);
+            let mut steps = Steps::begin(
+                episode.clone(),
+                first_line,
+                plan.failover_time,
+                seed,
+                &self.inheritance,
+                testbed,
+            );
             if plan.probes_before_restarts && ended.is_none() && self.probed_after < self.record.runs.len() {
                 self.probed_after = self.record.runs.len();
                 let nodes = steps.may_restart(testbed);

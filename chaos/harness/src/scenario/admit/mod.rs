@@ -244,6 +244,9 @@ impl Scenario {
                 add(&[capability], field, None, count.location());
             }
         }
+        if let Some(operator) = self.workload.operator.filter(|operator| operator.value) {
+            add(&[Capability::Membership], "operator", None, operator.location());
+        }
         if let Some(states) = &self.crash_states {
             add(
                 &[Capability::FileOperations, Capability::Restart],

@@ -59,7 +59,8 @@ impl Scenario {
             ..Watch::default()
         });
         let states = self.crash_states.as_ref().map(|states| Watch {
-            crash_states: states.kept.is_none().then_some(states.model),
+            crash_states: (!matches!(states.asked_by, crate::scenario::AskedBy::Replay(_)))
+                .then_some(states.model),
             ..watch_files(&[])
         });
         let all = kinds

@@ -45,6 +45,10 @@ pub(super) enum Topic {
     Shape,
     /// Whether nodes show their services before restarts.
     Services,
+    /// Whether one episode follows up on the one before, and how.
+    FollowUp = 15,
+    /// The node that one episode may damage.
+    Damaged,
 }
 
 impl Topic {
@@ -96,6 +100,8 @@ pub(super) struct Weighted {
     /// The first version of the generator that draws this entry.
     #[serde(default = "one")]
     pub(super) since: u32,
+    /// The last one, if a later rule has taken its place.
+    pub(super) through: Option<u32>,
     #[serde(flatten)]
     fields: Value,
 }

@@ -10,14 +10,22 @@ use super::choice::{Weighted, decide};
 
 /// The name of the episodes that follow no pattern.
 const FREE: &str = "free";
+const FOLLOW_UP: &str = "follow-up";
 /// As a role: as many followers as a minority has nodes. A leader and two such groups divide five or seven nodes as a leader and two
 /// followers divide three.
 const HALF: &str = "half";
+/// As a role: the leader, with so many followers that they are a minority.
+const LEADING_HALF: &str = "leading-half";
+const FOLLOWER: &str = "follower";
+/// The role that a follow-up inherits.
+const FOLLOWED: &str = "a";
+/// The role of the leader in free episodes.
+const OLD: &str = "old";
 const LEADER: &str = "leader";
 /// In a start: one of the earlier steps.
 const EARLIER: &str = "earlier";
-/// The role of the one node that a run may damage.
-const DAMAGED: (&str, &str) = ("d", "n1");
+/// The role of the node that an episode may damage.
+pub(super) const DAMAGED: &str = "d";
 
 /// See the module documentation.
 #[derive(Clone)]
@@ -26,6 +34,10 @@ pub(super) struct Draft {
     roles: Mapping,
     steps: Vec<Value>,
     load: Value,
+    /// The number of the node that the episode may damage.
+    pub(super) damaged: u32,
+    /// The role that is inherited, and from which. Of a group, one member is.
+    inherited: Option<(Value, Value)>,
 }
 
 impl Draft {
@@ -41,6 +53,8 @@ impl Draft {
                 _ => Vec::new(),
             },
             load: field("load"),
+            damaged: 1,
+            inherited: None,
         }
     }
 
@@ -51,6 +65,8 @@ impl Draft {
             roles: entries(decide(roles, rng)),
             steps: Vec::new(),
             load: Value::Null,
+            damaged: 1,
+            inherited: None,
         }
     }
 
@@ -76,6 +92,33 @@ impl Draft {
         self.steps.push(step);
     }
 
+    /// A follow-up without steps, whose role `a` is the node `from` the episode before.
+    pub(super) fn following(roles: &Value, from: Value, rng: &mut ChaCha8Rng) -> Draft {
+        Draft {
+            name: FOLLOW_UP.into(),
+            inherited: Some((FOLLOWED.into(), from)),
+            ..Draft::free(roles, rng)
+        }
+    }
+
+    /// Gives the node `from` the episode before one of the roles of followers, if there is any.
+    pub(super) fn inherit(&mut self, from: Value, rng: &mut ChaCha8Rng) {
+        let is_follower = |(_, meaning): &(&Value, &Value)| *meaning == FOLLOWER || *meaning == HALF;
+        let roles = Vec::from_iter(self.roles.iter().filter(is_follower));
+        self.inherited = roles.choose(rng).map(|(role, _)| ((*role).clone(), from));
+    }
+
+    /// Aims the last step at the node that a follow-up has inherited, unless it has no target, or damages.
+    pub(super) fn aim_at_followed(&mut self) {
+        let fields = self.steps.last_mut().and_then(fields_of);
+        if let Some(target) = fields
+            .and_then(|fields| fields.get_mut("target"))
+            .filter(|target| **target != DAMAGED)
+        {
+            *target = FOLLOWED.into();
+        }
+    }
+
     fn words(&self) -> BTreeSet<&str> {
         let mut words = BTreeSet::new();
         self.steps.iter().for_each(|step| add_words(step, &mut words));
@@ -89,7 +132,7 @@ impl Draft {
         let roles = || {
             self.roles
                 .iter()
-                .filter(|(name, _)| name.as_str() != Some(DAMAGED.0))
+                .filter(|(name, _)| name.as_str() != Some(DAMAGED))
         };
         let mut meanings: Vec<Value> = roles().map(|(_, meaning)| meaning.clone()).collect();
         if meanings.len() == 1 {
@@ -134,29 +177,52 @@ impl Draft {
 
     /// The episode for a cluster of this size, with the roles that it needs. It may break the rules for episodes.
     pub(super) fn episode(&self, nodes: u32) -> Value {
-        let named = self.words();
+        let mut named = self.words();
+        let is_named = |name: &Value| name.as_str().is_some_and(|name| named.contains(name));
+        if self
+            .roles
+            .iter()
+            .any(|(name, meaning)| meaning == LEADING_HALF && is_named(name))
+        {
+            named.insert(OLD);
+        }
+        // It is bound even if no step names it, so that the other roles leave its node alone.
+        named.extend(self.inherited.as_ref().and_then(|(role, _)| role.as_str()));
         let mut roles = Mapping::default();
-        if named.contains(DAMAGED.0) {
-            roles.insert(DAMAGED.0.into(), DAMAGED.1.into());
+        let damaged = Value::from(format!("n{}", self.damaged));
+        if named.contains(DAMAGED) {
+            roles.insert(DAMAGED.into(), damaged.clone());
         }
         let minority = nodes.saturating_sub(1) / 2;
-        for (name, meaning) in &self.roles {
-            let name = name.as_str().unwrap_or_default();
+        for (role, meaning) in &self.roles {
+            let name = role.as_str().unwrap_or_default();
             // `rest` depends on all roles, even those that no step names.
             if !named.contains(name) && !named.contains("rest") {
                 continue;
             }
-            let meaning = match meaning.as_str() {
-                Some(HALF) if minority > 1 => {
-                    let members: Vec<Value> = (1..=minority)
-                        .map(|number| format!("{name}{number}").as_str().into())
-                        .collect();
-                    for member in &members {
-                        roles.insert(member.clone(), "follower".into());
-                    }
-                    Value::Sequence(members)
+            let mut inherited = self
+                .inherited
+                .clone()
+                .filter(|(heir, _)| heir == role)
+                .map(|(_, from)| from);
+            let mut followers = |count: u32| -> Vec<Value> {
+                let members =
+                    Vec::from_iter((1..=count).map(|number| Value::from(format!("{name}{number}"))));
+                for member in &members {
+                    roles.insert(
+                        member.clone(),
+                        inherited.take().unwrap_or_else(|| FOLLOWER.into()),
+                    );
                 }
-                Some(HALF) => "follower".into(),
+                members
+            };
+            let meaning = match meaning.as_str() {
+                _ if name == DAMAGED => damaged.clone(),
+                Some(HALF) if minority > 1 => Value::Sequence(followers(minority)),
+                Some(LEADING_HALF) => {
+                    Value::Sequence([vec![OLD.into()], followers(minority.saturating_sub(1))].concat())
+                }
+                Some(HALF | FOLLOWER) => inherited.unwrap_or_else(|| FOLLOWER.into()),
                 _ => meaning.clone(),
             };
             roles.insert(name.into(), meaning);

@@ -1,32 +1,64 @@
-//! What a run does not draw although its store and its place offer it, because a correct store need not survive it.
+//! What a run does not draw although its store and its place offer it. This is the only such list, and a hunt prints it.
 //!
-//! The rule that refuses an episode also has the sentence by which a hunt names the gap.
+//! From version 3 on, a rule is there because a correct store fails without it, or because the store file says so. The rules that end with
+//! version 2 were wider than that, and stay for the seeds of these versions.
 
+use std::ops::RangeInclusive;
+
+use super::draft::DAMAGED;
 use super::limits::Limits;
 use crate::fault::episode::{Episode, NodeSelector, Step};
 use crate::fault::{Data, NodeEffects, Process};
 use crate::store::Capability;
 
+/// A lease of the reference store holds while no clock runs 10 % faster than another.
+const LEASE_DRIFT_PERCENT_MAX: f64 = 9.0;
+
+const ALL: RangeInclusive<u32> = 1..=u32::MAX;
+const RELEASED: RangeInclusive<u32> = 1..=2;
+const FROM_3: RangeInclusive<u32> = 3..=u32::MAX;
+
 pub(super) struct Exclusion {
+    /// The versions of the generator that have the rule.
+    pub(super) versions: RangeInclusive<u32>,
     /// What is never drawn.
     pub(super) what: &'static str,
     /// Why, or what would allow it.
     pub(super) why: &'static str,
     /// What a store has to offer for the exclusion to be worth naming.
     pub(super) concerns: Capability,
+    /// Whether the rule is one for this store. What a run has drawn must not matter here, because a hunt names the rules of all its runs.
     pub(super) applies: fn(&Limits<'_>) -> bool,
     pub(super) refuses: fn(&Limits<'_>, &Episode) -> bool,
 }
 
 pub(super) const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
-        what: "a fault of a clock with `lease-reads`",
-        why: "a lease does not survive a jump, and even a small drift ends with one",
+        versions: FROM_3,
+        what: "with `lease-reads`: a drift of more than 9 %, or a fault of a clock beside another or beside a pause",
+        why: "a lease needs clocks that run within 10 % of each other, and a paused leader cannot notice that its clock was set back",
         concerns: Capability::Clocks,
-        applies: |limits| stores::raft::relies_on_clocks(&limits.scenario.cluster.settings()),
-        refuses: |_, episode| has(episode, |effects| effects.skews_clocks),
+        applies: has_leases,
+        refuses: |limits, episode| {
+            let drifts = Vec::from_iter(
+                episode
+                    .steps
+                    .iter()
+                    .filter_map(|step| Some(step.kind.skew()?.1.0.abs())),
+            );
+            let is_safe = match drifts[..] {
+                [] => true,
+                [drift] => {
+                    drift <= LEASE_DRIFT_PERCENT_MAX
+                        && !has(episode, |effects| effects.process == Process::Paused)
+                }
+                _ => false,
+            };
+            uses_leases(limits) && !is_safe
+        },
     },
     Exclusion {
+        versions: ALL,
         what: "damaged files, failed syncs, and a node that is restored from a backup",
         why: "the store file does not say `survives_damage`",
         concerns: Capability::Kill,
@@ -34,7 +66,8 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |limits, episode| episode.steps.iter().any(|step| limits.alters_data(step)),
     },
     Exclusion {
-        what: "damage to another node than n1",
+        versions: ALL,
+        what: "damage to more than a minority of the nodes of a run, or to more than one if it removes members",
         why: "a majority has to keep all its data",
         concerns: Capability::Kill,
         applies: |limits| limits.store.survives_damage,
@@ -44,38 +77,56 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         },
     },
     Exclusion {
+        versions: ALL,
         what: "a restore from a backup without a restart since the copy, or beside another fault than a transfer or a snapshot",
         why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
         applies: |limits| limits.store.survives_damage,
         refuses: |_, episode| {
-            let lasting: Vec<_> = episode
-                .steps
-                .iter()
-                .filter(|step| step.kind.is_lasting())
-                .collect();
+            let lasting = Vec::from_iter(episode.steps.iter().filter(|step| step.kind.is_lasting()));
             let is_restarted = matches!(lasting[..], [restore, restart]
                 if restart.kind.node_effects().process == Process::Ends && is_aimed_at_d(restore) && is_aimed_at_d(restart));
-            has(episode, |effects| effects.data == Data::Restored) && !is_restarted
+            has(episode, |effects| effects.data == Data::Restored) && !(is_restarted && episode.wait)
         },
     },
     Exclusion {
-        what: "a removal in one episode with damage, or with a move to another address",
-        why: "together, they could leave no majority that has all data and can be reached",
+        versions: FROM_3,
+        what: "damage in one episode with removals that leave fewer than three voters",
+        why: "without the damaged node, the others would be no majority",
+        concerns: Capability::Removal,
+        applies: |limits| limits.store.survives_damage,
+        refuses: |limits, episode| {
+            let removals = count(episode, |effects| effects.removes_member);
+            removals > 0
+                && limits.nodes() < removals + 3
+                && episode.steps.iter().any(|step| limits.alters_data(step))
+        },
+    },
+    Exclusion {
+        versions: FROM_3,
+        what: "the removal or the move of all nodes at once",
+        why: "no node would be left at an address that another knows",
         concerns: Capability::Removal,
         applies: |_| true,
         refuses: |limits, episode| {
-            has(episode, |effects| effects.removes_member) && limits.endangers_removal(episode)
+            let moved = count(episode, |effects| {
+                effects.changes_address || effects.removes_member
+            });
+            // The last node of the episode before may not have told its address yet.
+            limits.nodes() > 1 && moved > 0 && moved + usize::from(!episode.wait) >= limits.nodes()
         },
     },
     Exclusion {
-        what: "the end of a process while more than a minority is disturbed",
+        versions: ALL,
+        what: "the end of a process while more than a minority is disturbed, and an episode that does not wait for the cluster",
         why: "the store file says `survives_total_outages: false`",
         concerns: Capability::Kill,
         applies: |limits| !limits.store.survives_total_outages,
-        refuses: |limits, episode| !limits.leaves_a_majority(episode),
+        // Nodes that are still down would count towards an outage.
+        refuses: |limits, episode| !episode.wait || !limits.leaves_a_majority(episode),
     },
     Exclusion {
+        versions: ALL,
         what: "slow links or disks throughout a run",
         why: "the store file says `survives_delays: false`",
         concerns: Capability::PeerLinks,
@@ -84,6 +135,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |_, _| false,
     },
     Exclusion {
+        versions: ALL,
         what: "slow disks throughout a run",
         why: "the store file says `survives_slow_disks: false`",
         concerns: Capability::SlowSyncs,
@@ -91,18 +143,97 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         // They are left out of the background.
         refuses: |_, _| false,
     },
+    Exclusion {
+        versions: ALL,
+        what: "the restart of a single node while another joins it",
+        why: "its process would refuse to start with --single-node",
+        concerns: Capability::Membership,
+        applies: |_| true,
+        // The linter refuses it.
+        refuses: |_, _| false,
+    },
+    Exclusion {
+        versions: RELEASED,
+        what: "a fault of a clock with `lease-reads`",
+        why: OLD_RULE,
+        concerns: Capability::Clocks,
+        applies: has_leases,
+        refuses: |limits, episode| uses_leases(limits) && has(episode, |effects| effects.skews_clocks),
+    },
+    Exclusion {
+        versions: RELEASED,
+        what: "with fewer than three nodes: a removal, a move, and a step at the next leader or at the nodes without a role",
+        why: OLD_RULE,
+        concerns: Capability::Kill,
+        applies: |_| true,
+        refuses: |limits, episode| {
+            let mut named = episode
+                .steps
+                .iter()
+                .flat_map(|step| step.sides())
+                .flat_map(|nodes| &nodes.0);
+            limits.nodes() < 3
+                && (has(episode, |effects| {
+                    effects.removes_member || effects.changes_address
+                }) || named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest)))
+        },
+    },
+    Exclusion {
+        versions: 1..=1,
+        what: "damage or a move in a run that removes members",
+        why: OLD_RULE,
+        concerns: Capability::Removal,
+        applies: |_| true,
+        refuses: |limits, episode| limits.removes && limits.endangers_removal(episode),
+    },
+    Exclusion {
+        versions: 2..=2,
+        what: "a removal in one episode with damage or a move; and in a run that removes members, any of them without a wait before",
+        why: OLD_RULE,
+        concerns: Capability::Removal,
+        applies: |_| true,
+        refuses: |limits, episode| {
+            let (removes, endangers) = (
+                has(episode, |effects| effects.removes_member),
+                limits.endangers_removal(episode),
+            );
+            (removes && endangers) || (limits.removes && !episode.wait && (removes || endangers))
+        },
+    },
+    Exclusion {
+        versions: 2..=2,
+        what: "an episode that does not wait for the cluster, in a run that restores a node",
+        why: OLD_RULE,
+        concerns: Capability::Copies,
+        applies: |limits| limits.store.survives_damage,
+        refuses: |limits, episode| limits.restores && !episode.wait,
+    },
 ];
+
+const OLD_RULE: &str = "only generator 3 and later draw that";
+
+/// Whether the store has the setting `lease-reads`.
+fn has_leases(limits: &Limits<'_>) -> bool {
+    limits.scenario.tolerance().is_reference
+}
+
+fn uses_leases(limits: &Limits<'_>) -> bool {
+    stores::raft::relies_on_clocks(&limits.scenario.cluster.settings())
+}
 
 /// Whether a step hits only the node that may be damaged.
 fn is_aimed_at_d(step: &Step) -> bool {
     let mut targets = step.sides().flat_map(|side| &side.0);
-    targets.all(|who| matches!(who, NodeSelector::Role(role) if role == "d"))
+    targets.all(|who| matches!(who, NodeSelector::Role(role) if role == DAMAGED))
 }
 
-/// Whether a step of the episode has such effects.
+/// How many steps of the episode have such effects.
+fn count(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> usize {
+    let effects = episode.steps.iter().map(|step| step.kind.node_effects());
+    effects.filter(|effects| is_meant(*effects)).count()
+}
+
+/// Whether any has.
 pub(super) fn has(episode: &Episode, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
-    episode
-        .steps
-        .iter()
-        .any(|step| is_meant(step.kind.node_effects()))
+    count(episode, is_meant) > 0
 }

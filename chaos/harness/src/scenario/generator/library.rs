@@ -15,6 +15,7 @@ use super::draft::Draft;
 use crate::fault::episode::{Episode, Step};
 use crate::scenario::model::Arguments;
 use crate::scenario::{Group, Spanned};
+use crate::store::Settings;
 
 /// In a build with planted bugs: a directory whose files replace those of the same name.
 const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
@@ -53,6 +54,8 @@ pub(super) struct Runs {
     #[serde(default)]
     pub(super) shapes: Vec<Weighted>,
     #[serde(default)]
+    pub(super) followed: u32,
+    #[serde(default)]
     versions: BTreeMap<u32, Changes>,
 }
 
@@ -64,16 +67,30 @@ struct Changes {
     auxiliary: Option<Value>,
     permuted: Option<u32>,
     shaped: Option<u32>,
+    followed: Option<u32>,
+    patterns: Option<usize>,
+    faults: Option<usize>,
+    every: Option<usize>,
+    free: Option<u32>,
+    /// Replaces lists of `settings` in `raft.yaml`.
+    #[serde(default)]
+    settings: BTreeMap<String, Vec<Settings>>,
 }
 
 impl Runs {
-    fn apply_changes_up_to(&mut self, version: u32) {
+    fn apply_changes_up_to(&mut self, version: u32, reference_store: &mut Episodes) {
         let versions = std::mem::take(&mut self.versions).into_iter();
         for (_, changes) in versions.take_while(|(since, _)| *since <= version) {
             self.sizes = changes.sizes.unwrap_or_else(|| self.sizes.clone());
             self.auxiliary = changes.auxiliary.unwrap_or_else(|| self.auxiliary.clone());
             self.permuted = changes.permuted.unwrap_or(self.permuted);
             self.shaped = changes.shaped.unwrap_or(self.shaped);
+            self.followed = changes.followed.unwrap_or(self.followed);
+            self.patterns = changes.patterns.unwrap_or(self.patterns);
+            self.faults = changes.faults.unwrap_or(self.faults);
+            self.every = changes.every.unwrap_or(self.every);
+            self.free = changes.free.unwrap_or(self.free);
+            reference_store.settings.extend(changes.settings);
         }
     }
 }
@@ -87,6 +104,21 @@ pub(super) struct Steps {
     pub(super) starts: Vec<Weighted>,
     pub(super) common: Vec<Weighted>,
     pub(super) faults: Vec<Weighted>,
+    #[serde(default)]
+    pub(super) follow_up: FollowUp,
+}
+
+/// [`Steps::follow_up`].
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct FollowUp {
+    pub(super) node: Value,
+    pub(super) in_place: u32,
+    pub(super) roles: Value,
+    pub(super) length: Value,
+    pub(super) again: Vec<Weighted>,
+    pub(super) starts: Vec<Weighted>,
+    pub(super) needed: Vec<Weighted>,
 }
 
 /// An entry of [`Runs::loads`].
@@ -107,6 +139,7 @@ pub(super) struct Auxiliary {
     pub(super) sessions: u32,
     #[serde(default)]
     pub(super) arguments: Arguments,
+    pub(super) operator: Option<bool>,
 }
 
 /// An entry of [`Runs::backgrounds`].
@@ -131,7 +164,7 @@ impl Library {
         VERSIONS.as_deref().map_err(String::as_str)
     }
 
-    /// For each version up to the highest `since`, the library without the entries of later versions.
+    /// For each version up to the highest `since`, the library without the entries of other versions.
     pub(super) fn by_version(mut self) -> Vec<Library> {
         let of_workloads = crate::workloads::KINDS.iter().map(|kind| kind.info().since);
         let changed = self
@@ -150,9 +183,11 @@ impl Library {
         let of_version = |version| {
             let mut library = self.clone();
             for list in library.lists() {
-                list.retain(|entry| entry.since <= version);
+                list.retain(|entry| (entry.since..=entry.through.unwrap_or(version)).contains(&version));
             }
-            library.runs.apply_changes_up_to(version);
+            library
+                .runs
+                .apply_changes_up_to(version, &mut library.reference_store);
             library
         };
         (1..=newest).map(of_version).collect()
@@ -225,6 +260,13 @@ impl Library {
                 free.add(fault, &steps.starts, rng);
             }
             free.episode(3).read::<Episode>()?;
+            let follow_up = &steps.follow_up;
+            let mut following = Draft::free(&follow_up.roles, rng);
+            for fault in follow_up.again.iter().chain(&follow_up.needed) {
+                following.add(fault, &follow_up.starts, rng);
+            }
+            following.inherit(decide(&follow_up.node, rng), rng);
+            following.episode(3).read::<Episode>()?;
             for shape in &runs.shapes {
                 free.shaped(shape.decide(rng), u32::MAX)
                     .episode(3)

@@ -4,7 +4,7 @@ use storefile::model::Episodes;
 
 use super::Generator;
 use super::exclusions::{EXCLUSIONS, Exclusion, has};
-use crate::fault::episode::{Episode, NodeSelector, Step};
+use crate::fault::episode::{Episode, NodeSelector, Nodes, Step};
 use crate::fault::{Data, Impact, Process};
 use crate::scenario::{Scenario, Spanned, Target, lint};
 use crate::store::Capability;
@@ -30,19 +30,16 @@ impl Limits<'_> {
             && scenario.needed_by_steps().all(|need| self.offers(need))
             && self.has_nodes_for(episode)
             && can_begin(episode)
-            && !self
-                .exclusions()
-                .any(|exclusion| (exclusion.refuses)(self, episode))
-            && !(self.excludes_kinds() && self.removes && self.endangers_removal(episode))
+            && !self.excludes(episode)
     }
 
-    fn nodes(&self) -> usize {
+    fn excludes(&self, episode: &Episode) -> bool {
+        self.exclusions()
+            .any(|exclusion| (exclusion.refuses)(self, episode))
+    }
+
+    pub(super) fn nodes(&self) -> usize {
         self.scenario.cluster.nodes.value as usize
-    }
-
-    /// Version 1 leaves a whole kind of fault out of a run where later ones exclude only some of its values and combinations.
-    fn excludes_kinds(&self) -> bool {
-        self.generator.version() == 1
     }
 
     /// Whether no disk is slow throughout the run. Version 1 keeps its draws.
@@ -53,17 +50,19 @@ impl Limits<'_> {
     fn offers(&self, capability: Capability) -> bool {
         let is_possible = match capability {
             Capability::Transfers => self.nodes() > 1,
-            Capability::Relocation => self.nodes() > 2,
-            Capability::Removal => self.nodes() > 2 && self.removes,
+            Capability::Removal => self.removes,
             Capability::Copies => self.restores,
             _ => true,
         };
         is_possible && self.generator.offers(capability, &self.scenario.cluster.target)
     }
 
-    /// The exclusions that hold in this run.
+    /// The exclusions that hold for this store.
     pub(super) fn exclusions(&self) -> impl Iterator<Item = &'static Exclusion> {
-        EXCLUSIONS.iter().filter(|exclusion| (exclusion.applies)(self))
+        let holds = |exclusion: &&Exclusion| {
+            exclusion.versions.contains(&self.generator.version()) && (exclusion.applies)(self)
+        };
+        EXCLUSIONS.iter().filter(holds)
     }
 
     /// Whether a node may come back from this step with other data than it has synced.
@@ -80,32 +79,43 @@ impl Limits<'_> {
             || episode.steps.iter().any(|step| self.alters_data(step))
     }
 
-    /// Whether the episode may hit the recovery from the one before. If it did, two faults that exclude each other could meet.
+    /// Whether an episode that is allowed may also hit the recovery from the one before.
     pub(super) fn may_hurry(&self, episode: &Episode) -> bool {
-        let is_delicate = has(episode, |effects| effects.removes_member) || self.endangers_removal(episode);
-        // Nodes that are still down would count towards an outage.
-        self.store.survives_total_outages
-            && !self.restores
-            && (self.excludes_kinds() || !(self.removes && is_delicate))
+        !self.excludes(&Episode {
+            wait: false,
+            ..episode.clone()
+        })
+    }
+
+    /// How many nodes the run may damage, from `n1` on.
+    pub(super) fn damaged_max(&self) -> u32 {
+        if self.generator.version() < 3 || self.removes {
+            1
+        } else {
+            Target::Minority.count(self.nodes()).max(1) as u32
+        }
     }
 
     /// Whether each role gets nodes of its own, whichever node leads.
     fn has_nodes_for(&self, episode: &Episode) -> bool {
         let is_follower =
             |who: &&NodeSelector| matches!(who, NodeSelector::Target(Target::Follower | Target::Node(_)));
+        let is_inherited = |nodes: &&Spanned<Nodes>| matches!(nodes.0[..], [NodeSelector::Previous(_)]);
         let followers = episode
             .roles
             .values()
             .flat_map(|nodes| &nodes.0)
             .filter(is_follower);
-        let mut named = episode
-            .steps
-            .iter()
-            .flat_map(|step| step.sides())
-            .flat_map(|nodes| &nodes.0);
-        // Two nodes elect no leader without each other.
-        let needs_third = named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest));
-        followers.count() < self.nodes() && (!needs_third || self.nodes() > 2)
+        let (followers, inherited) = (
+            followers.count(),
+            episode.roles.values().filter(is_inherited).count(),
+        );
+        let has_leader = episode
+            .roles
+            .values()
+            .any(|nodes| nodes.as_target() == Some(Target::Leader));
+        // The inherited node may be a follower.
+        followers + inherited < self.nodes() || (followers == 0 && !has_leader)
     }
 
     /// Whether no process ends, or else a majority is neither ended nor otherwise disturbed.

@@ -87,8 +87,8 @@ impl Scenario {
         }
     }
 
-    /// Fills in the parts of the workload that the user has left open.
-    pub(super) fn draw_load(&mut self, runs: &Runs, store: &Episodes, seed: u64) {
+    /// Fills in the parts of the workload that the user has left open. `has_operator`: store and place allow one.
+    pub(super) fn draw_load(&mut self, runs: &Runs, store: &Episodes, has_operator: bool, seed: u64) {
         let (rng, default) = (&mut Topic::Load.rng(seed, 0), Workload::default());
         let workload = &mut self.workload;
         if let Ok(Auxiliary {
@@ -96,11 +96,15 @@ impl Scenario {
             scans,
             sessions,
             arguments,
+            operator,
         }) = decide(&runs.auxiliary, rng).read()
         {
             workload.arguments = workload
                 .arguments
                 .or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
+            if has_operator && workload.operator.is_none() {
+                workload.operator = operator.map(Spanned::from);
+            }
             // The counts are 0 already for clients that are not offered.
             for (count, default, drawn) in [
                 (&mut workload.watches, &default.watches, watches),

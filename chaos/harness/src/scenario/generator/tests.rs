@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use sha2::{Digest, Sha256};
 
+use super::choice::Topic;
 use super::*;
 use crate::fault::Data;
+use crate::fault::episode::Episode;
 use crate::scenario::admit::Site;
 
 fn parse(rest: &str) -> Result<Scenario, String> {
@@ -304,13 +306,87 @@ fn a_service_that_the_user_has_turned_off_is_not_probed() {
 }
 
 #[test]
-fn the_exclusions_that_are_named_follow_from_store_and_settings() {
+fn the_exclusions_that_are_named_follow_from_the_store() {
     let names = |rest: &str, what: &str| {
         let exclusions = Generator::new(2.into()).exclusions(&parse(rest).unwrap());
         exclusions.iter().any(|(named, _)| named.contains(what))
     };
-    assert!(names("cluster: { with: { lease-reads: true } }", "lease-reads") && !names("", "lease-reads"));
+    // A run may draw the setting.
+    assert!(names("", "lease-reads") && !names("cluster: { target: etcd }", "lease-reads"));
+    assert!(names("", "fewer than three nodes"));
     assert!(names("cluster: { target: etcd }", "damaged files") && !names("", "damaged files"));
+}
+
+#[test]
+fn version_3_follows_up_at_once_for_every_store_that_survives_it() {
+    for (store, is_at_once) in [("raft", true), ("etcd", true), ("galera", false)] {
+        let text = format!(
+            "name: a\nduration: 20s\nfailover_time: 250ms\ncluster: {{ target: {store}, nodes: 3 }}\nfaults: {{ episodes: 3 }}"
+        );
+        let drawn = Scenario::parse("a.yaml", &text).unwrap().drawn(1);
+        Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap_or_else(|error| panic!("{error}"));
+        let follow_ups = Vec::from_iter(
+            drawn
+                .episodes
+                .iter()
+                .filter(|episode| episode.name.value == "follow-up"),
+        );
+        let inherits = |episode: &&Episode| episode.roles["a"].to_string().starts_with("previous.");
+        assert!(
+            !follow_ups.is_empty() && follow_ups.iter().all(inherits),
+            "{store}"
+        );
+        assert_eq!(
+            follow_ups.iter().any(|episode| !episode.wait),
+            is_at_once,
+            "{store}"
+        );
+        assert_eq!(drawn.workload.operator.is_some(), store == "raft");
+    }
+}
+
+#[test]
+fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
+    let allows = |nodes: u32, steps: &str| {
+        let text = format!(
+            "name: a\nduration: 60s\ncluster: {{ nodes: {nodes}, with: {{ lease-reads: true }} }}\n\
+             episodes: [{{ name: e, roles: {{ d: n1 }}, steps: [{steps}] }}]"
+        );
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
+        [2, 3].map(|version| {
+            let limits = Limits {
+                scenario: &scenario,
+                generator: &Generator::new(version.into()),
+                store: &Library::versions().unwrap()[0].reference_store,
+                removes: true,
+                restores: false,
+            };
+            limits.allow(&scenario.episodes[0], &[])
+        })
+    };
+    let (jump, removal) = (
+        "clock: { target: n2, jump: -1s, for: 1T }",
+        "remove: { target: n2, for: 1T }",
+    );
+    let (moved, damage) = (
+        "move: { target: n1, for: 1T }",
+        "disk: { target: d, effect: bit-flip, for: 1T }",
+    );
+    for (nodes, steps, is_allowed) in [
+        (3, jump.to_owned(), true),
+        (3, "clock: { target: n2, drift: 9%, for: 1T }".to_owned(), true),
+        (3, "clock: { target: n2, drift: -20%, for: 1T }".to_owned(), false),
+        (3, format!("{jump}, pause: {{ target: n3, for: 1T }}"), false),
+        (2, removal.to_owned(), true),
+        (2, moved.to_owned(), true),
+        (1, moved.to_owned(), true),
+        (2, format!("{removal}, {moved}"), false),
+        (3, format!("{removal}, {moved}"), true),
+        (3, format!("{removal}, {damage}"), false),
+        (4, format!("{removal}, {damage}"), true),
+    ] {
+        assert_eq!(allows(nodes, &steps), [false, is_allowed], "{nodes}: {steps}");
+    }
 }
 
 #[test]

@@ -182,13 +182,28 @@ impl Scope<'_> {
                 let note = format!("allowed: {}", Scenario::NAME_RULE);
                 self.error(place, format!("`{name}` is not a valid name for a role"), note);
             }
-            self.check_names(&nodes.0, place, false);
+            self.check_role(nodes);
             let is_role = |who: &NodeSelector| matches!(who, NodeSelector::Role(_));
             let is_group = |who: &&NodeSelector| matches!(who, NodeSelector::Role(name) if self.roles.get(name).is_some_and(|nodes| nodes.0.iter().any(is_role)));
             if let Some(group) = nodes.0.iter().find(is_group) {
                 let message = format!("`{group}` consists of roles, so it cannot be part of another role");
                 self.error(place, message, "list its members here");
             }
+        }
+    }
+
+    /// Which episode runs before another is not known, so any role may be inherited.
+    fn check_role(&mut self, nodes: &Spanned<Nodes>) {
+        let [NodeSelector::Previous(role)] = &nodes.0[..] else {
+            return self.check_names(&nodes.0, nodes.location(), false);
+        };
+        if !Scenario::is_valid_name(role) {
+            let note = "allowed after `previous.`: `target`, `successor`, or a role of the episode before";
+            self.error(
+                nodes.location(),
+                format!("`{role}` is not a valid name for a role"),
+                note,
+            );
         }
     }
 
@@ -211,6 +226,15 @@ impl Scope<'_> {
                     self.error(
                         place,
                         "`source` is the node of an event, and there is none here",
+                        note,
+                    );
+                }
+                NodeSelector::Previous(_) => {
+                    let note =
+                        format!("give it a role of its own, as in `roles: {{ a: {who} }}`, and use that");
+                    self.error(
+                        place,
+                        format!("`{who}` cannot stand in a step or in a list"),
                         note,
                     );
                 }

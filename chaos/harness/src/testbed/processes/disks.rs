@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use engine::operator::Operator;
 use reports::count;
 use reports::record::Evidence;
 use server::faults::{Answer, Command, DiskCounts, DiskFaults};
@@ -46,7 +47,7 @@ impl DiskFault {
     pub(super) async fn begin(
         &self,
         cluster: &mut Cluster,
-        monitor: &Monitor,
+        operator: &Operator,
         others: &[&DiskFault],
         evidence: &mut Vec<Evidence>,
     ) -> Result<(), ClusterError> {
@@ -58,8 +59,7 @@ impl DiskFault {
         if self.trouble.full {
             // The log may not need more space for minutes, because it is preallocated. A snapshot needs it at once.
             for reply in &self.before {
-                let node = admin::Member::of(cluster, reply.node);
-                let asked = admin::snapshot(&node, monitor).await;
+                let asked = operator.snapshot(&admin::member(cluster, reply.node)).await;
                 evidence.push(neutral_evidence(format!("requested a snapshot: {}", asked.what)));
             }
         }

@@ -13,7 +13,6 @@ mod link_faults;
 mod links;
 mod members;
 mod membership;
-mod operator_calls;
 mod operators;
 mod power;
 mod probe;
@@ -87,6 +86,7 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     /// The nodes that have not caught up since they were restored, each with the time of its restore.
     restored: BTreeMap<usize, Nanos>,
     traced: Traced,
+    addresses: admin::Addresses,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
     clocks: BTreeMap<usize, Vec<ClockFault>>,
@@ -137,6 +137,7 @@ impl Processes<()> {
             damaged: BTreeMap::new(),
             restored: BTreeMap::new(),
             traced: Traced::default(),
+            addresses: admin::Addresses::default(),
             links: BTreeMap::new(),
             user_commands: BTreeMap::new(),
         }
@@ -167,6 +168,7 @@ impl<C> Processes<C> {
             damaged: self.damaged,
             restored: self.restored,
             traced: self.traced,
+            addresses: self.addresses,
             links: self.links,
             user_commands: self.user_commands,
         }
@@ -212,14 +214,12 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
-    /// Updates link faults and joining nodes after a node has got other ports.
+    /// Updates link faults and the operator after a node has got other ports.
     fn update_addresses(&mut self) {
         for other in self.links.values_mut() {
             links::update_addresses(&mut other.changes, &self.cluster);
         }
-        for joining_node in self.joining_nodes.values() {
-            joining_node.update_addresses(&self.cluster);
-        }
+        self.addresses.update(&self.cluster);
     }
 }
 
@@ -412,9 +412,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             return self.add_disk_rule(trouble, injection).await;
         };
         let fault = DiskFault::prepare(&mut self.cluster, injection.nodes, trouble).await?;
-        let others: Vec<&DiskFault> = self.disks.values().collect();
+        let (others, operator) = (Vec::from_iter(self.disks.values()), self.operator());
         let begun = fault
-            .begin(&mut self.cluster, &self.monitor, &others, &mut injection.evidence)
+            .begin(&mut self.cluster, &operator, &others, &mut injection.evidence)
             .await;
         // Even after an error: a partial change must be undone.
         self.disks.insert(injection.number, fault);
@@ -523,12 +523,14 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {
-        let proven = Requester::of(&self.cluster, &self.monitor).transfers(injection.nodes.to_vec());
+        let proven =
+            Requester::of(&self.cluster, &self.monitor, self.operator()).transfers(injection.nodes.to_vec());
         self.proofs.conclude(self.clock, injection, proven).await
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
-        let proven = Requester::of(&self.cluster, &self.monitor).snapshots(injection.nodes.to_vec());
+        let proven =
+            Requester::of(&self.cluster, &self.monitor, self.operator()).snapshots(injection.nodes.to_vec());
         self.proofs.conclude(self.clock, injection, proven).await
     }
 
@@ -543,7 +545,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result {
-        let joining_node = membership::join(&mut self.cluster, &self.monitor, self.clock).await?;
+        let joining_node = self.join().await?;
         self.joining_nodes.insert(injection.number, joining_node);
         Ok(())
     }

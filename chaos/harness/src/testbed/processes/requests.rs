@@ -1,5 +1,6 @@
 //! Leadership transfers and snapshots: by the `operators` of a store file, or else by the admin service of the reference store.
 
+use engine::operator::{self, Member};
 use futures_util::future::join_all;
 use reports::record::Evidence;
 
@@ -12,17 +13,23 @@ use crate::testbed::{Occurrence, evidence_of};
 
 /// All that a request needs, so that it can run in the background.
 pub(super) struct Requester {
-    nodes: Vec<admin::Member>,
+    nodes: Vec<Member>,
+    of_reference_store: operator::Operator,
     /// `None` for the reference store.
     operator: Option<Operator>,
     monitor: Monitor,
 }
 
 impl Requester {
-    pub(super) fn of(cluster: &Cluster, monitor: &Monitor) -> Requester {
-        let nodes = (0..cluster.nodes().len()).map(|node| admin::Member::of(cluster, node));
+    pub(super) fn of(
+        cluster: &Cluster,
+        monitor: &Monitor,
+        of_reference_store: operator::Operator,
+    ) -> Requester {
+        let nodes = (0..cluster.nodes().len()).map(|node| admin::member(cluster, node));
         Requester {
             nodes: nodes.collect(),
+            of_reference_store,
             operator: Operator::of(cluster, monitor),
             monitor: monitor.clone(),
         }
@@ -53,14 +60,24 @@ impl Requester {
         }
         match &self.operator {
             Some(operator) => operator.transfer(leader, successor).await,
-            None => admin::transfer(&self.nodes[leader], &self.nodes[successor], &self.monitor).await,
+            None => {
+                let evidence = self
+                    .of_reference_store
+                    .transfer(&self.nodes[leader], &self.nodes[successor])
+                    .await;
+                if evidence.effective {
+                    // The next fault that targets the leader must hit the new one.
+                    self.monitor.sample_now().await;
+                }
+                evidence
+            }
         }
     }
 
     async fn snapshot(&self, node: usize) -> Evidence {
         let evidence = match &self.operator {
             Some(operator) => operator.snapshot(node).await,
-            None => admin::snapshot(&self.nodes[node], &self.monitor).await,
+            None => self.of_reference_store.snapshot(&self.nodes[node]).await,
         };
         if evidence.effective {
             self.monitor.note_now(Occurrence::Snapshot, node);

@@ -96,6 +96,7 @@ pub(crate) mod requests {
         Transfer,
         Snapshot,
         Join,
+        Move,
         Promotion,
         Removal,
         Replacement,

@@ -34,7 +34,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
         _ if !is_reference => (Needs::AllBut(node), facts.limit + facts.copy_limit),
         Act::Promotion => (Needs::Node(node), facts.copy_limit),
         Act::Replacement => (Needs::Place(node), facts.copy_limit),
-        Act::Join | Act::Removal => (Needs::Majority, facts.copy_limit),
+        Act::Join | Act::Move | Act::Removal => (Needs::Majority, facts.copy_limit),
     };
     let open = Period {
         from: request.asked,
@@ -48,6 +48,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<TimedCheck> {
         Act::Transfer => format!("leadership was not transferred to {node}"),
         Act::Snapshot => format!("{node} took no snapshot"),
         Act::Join => format!("{node} was not added"),
+        Act::Move => format!("{node} did not get its new address"),
         Act::Promotion => format!("{node} was not made a voter"),
         Act::Removal => format!("{node} was not removed"),
         Act::Replacement => format!("{node} was not replaced"),

@@ -2,15 +2,17 @@
 //!
 //! No other client writes to its key. So it knows the expected value for a compare-and-swap, and its reads reveal a write that was
 //! applied twice or late. With varied arguments, it also expects wrong values, deletes an absent key, gives up on writes, resends
-//! writes whose reply it has acknowledged, and writes in a session that it has closed.
+//! writes whose reply it has acknowledged, writes in a session that it has closed, opens sessions that it never uses, and reads with
+//! each consistency.
 
+mod extras;
 mod write;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use proto::metadata;
-use proto::raft::{CloseSessionRequest, GetRequest, OpenSessionRequest, ResponseHeader, Stamp};
+use proto::raft::{CloseSessionRequest, Consistency, OpenSessionRequest, ResponseHeader, Stamp};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -18,6 +20,8 @@ use record::answers::{Answer, Refused, SessionAnswer, SessionReply};
 use record::{Event, EventKind, Function, MISMATCH, Nanos, Observation, StampReply, StampedAnswer, Value};
 use tonic::{Code, Status};
 
+use self::extras::Extra;
+pub use self::extras::report_opening;
 pub(super) use self::write::name_of;
 use self::write::{Stamped, Write, padded};
 use super::nodes::Nodes;
@@ -87,6 +91,7 @@ enum State {
     Closing,
     /// A write in the session with this id, which is closed.
     WritingAfterClose(u64),
+    Extra(Extra),
 }
 
 /// The write with the last sequence number.
@@ -167,6 +172,7 @@ impl Session {
                 let _ = self.observe(&stamped, result, now, reports);
                 self.sleep_or_finish(Duration::ZERO)
             }
+            (State::Extra(extra), Some(result)) => self.end_extra(extra, result, now, reports),
             (State::Closing, Some(result)) => self.closed(result, now, reports),
             (State::WritingAfterClose(id), Some(result)) => {
                 reports.extend(
@@ -237,16 +243,21 @@ impl Session {
                     .nodes
                     .call(Request::CloseSession(CloseSessionRequest { session_id }));
             }
+            if let Some(step) = self.begin_extra(now) {
+                return step;
+            }
         }
         let Some(known_value) = self.known_value.clone().filter(|_| self.rng.random_bool(0.8)) else {
             reports.push(Report::Event(
                 self.event(EventKind::Invoke, (Function::Read, Value::Absent)),
             ));
             self.state = State::Reading;
-            return self.nodes.call(Request::Get(GetRequest {
-                key: self.key.clone(),
-                ..GetRequest::default()
-            }));
+            let has_lease = self.phase == Phase::Writing && self.varies(0.3);
+            return self.get(if has_lease {
+                Consistency::Lease
+            } else {
+                Consistency::Linearizable
+            });
         };
         let write = self.draw_write(known_value);
         reports.push(Report::Event(self.event(EventKind::Invoke, write.in_history())));
@@ -297,9 +308,9 @@ impl Session {
     }
 
     fn opened(&mut self, result: Result<Response, Status>, now: Nanos, reports: &mut Vec<Report>) -> Step {
+        reports.extend(report_opening(&result, &self.key, self.nodes.name(), now));
         let pause = match result {
             Ok(Response::OpenSession(opened)) => {
-                reports.push(self.answer(opened.session_id, SessionReply::Opened, now));
                 (self.id, self.sequence, self.acknowledged) = (Some(opened.session_id), 0, None);
                 self.recent.clear();
                 if self.arguments != Arguments::Fixed {

@@ -12,7 +12,7 @@ use rand::RngExt;
 use record::{EpisodeRun, Nanos, StepRun};
 
 use super::order::{Faults, Order, Wakeup};
-use super::roles::{Choice, Missing, Roles};
+use super::roles::{Choice, Inheritance, Missing, Roles};
 use super::{Episode, NodeSelector, Relation, Step, Trigger};
 use crate::fault::injector::HEAL_TIMEOUT;
 use crate::fault::target::TargetPicker;
@@ -123,10 +123,11 @@ impl Steps {
         first_line: (usize, u32),
         failover_time: Duration,
         seed: u64,
+        inheritance: &Inheritance,
         testbed: &impl Testbed,
     ) -> Steps {
         let mut picker = TargetPicker::new(seed);
-        let roles = Roles::bind(&episode.roles, testbed, &mut picker);
+        let roles = Roles::bind(&episode.roles, inheritance, testbed, &mut picker);
         let progress = episode.steps.iter().map(|step| Progress {
             anchor: step.anchor(&episode.steps),
             share: picker.rng().random(),
@@ -203,6 +204,21 @@ impl Steps {
             source: None,
         };
         self.roles.describe(testbed, &mut choice)
+    }
+
+    /// What the next episode inherits, once this one is over. A step that lasts until the others are over only sets the scene.
+    pub(super) fn bequeath(&mut self, testbed: &impl Testbed) -> Inheritance {
+        let steps = self.episode.steps.iter().zip(&self.progress);
+        let aimed = steps.filter(|(step, progress)| !step.is_open_ended() && !progress.nodes.is_empty());
+        let last = aimed.max_by_key(|(_, progress)| progress.ended);
+        let last_target = last
+            .map(|(_, progress)| progress.nodes.clone())
+            .unwrap_or_default();
+        let mut choice = Choice {
+            picker: &mut self.picker,
+            source: None,
+        };
+        self.roles.bequeath(last_target, testbed, &mut choice)
     }
 
     /// What is to be done now. If nothing is, and the episode is not over, `wakeup` says when that may change.

@@ -22,7 +22,7 @@ use super::settle::FinalReadInput;
 use super::{Driver, Failure, RunEvent, client_options, connect_with};
 use crate::analysis::history::Demanded;
 use crate::cluster::ClusterError;
-use crate::scenario::Reads;
+use crate::scenario::{AskedBy, CrashStates, Reads};
 use crate::stalls::Stall;
 use crate::syntax::to_nanos;
 use crate::testbed::{Processes, Testbed};
@@ -99,11 +99,12 @@ impl Driver<'_> {
         let (began, nodes) = (Instant::now(), testbed.running().len());
         let mut result = TriedStates {
             demand: self.demand(nodes),
-            purpose: match (&wanted.kept, &wanted.tried) {
-                (Some(_), _) => Purpose::Replay,
-                (_, Some(_)) => Purpose::Hunt,
-                _ => Purpose::Scenario,
+            purpose: match wanted.asked_by {
+                AskedBy::Scenario => Purpose::Scenario,
+                AskedBy::Hunt(_) => Purpose::Hunt,
+                AskedBy::Replay(_) => Purpose::Replay,
             },
+            is_store_down: record.final_write_acknowledged != Some(true),
             ..TriedStates::default()
         };
         testbed.end_for_crash_states().await;
@@ -119,30 +120,10 @@ impl Driver<'_> {
             &numbers,
         );
         let harmed_at = first_harm(record);
-        let serves = record.final_write_acknowledged == Some(true);
         result.skipped.extend(
             (harmed_at < Nanos::MAX).then(|| "all after a fault that may take synced data".to_owned()),
         );
         for node in 0..nodes {
-            let asked = self.clock.now();
-            let listed = testbed
-                .ask_tracer(node, Request::ListStates(self.run.options.seed))
-                .await?
-                .crash_states;
-            // The ages are from the arrival of the request.
-            let time_of = |age: Duration| asked.saturating_sub(to_nanos(age));
-            record.stalls.extend(long_holds(&listed.holds, time_of));
-            result.left_out += listed.left_out;
-            result.unseen.extend(
-                listed
-                    .unseen
-                    .union(&listed.outside)
-                    .map(|what| format!("{what} on {}", testbed.name(node))),
-            );
-            // A node would find newer data outside of its directory.
-            if !serves || !listed.outside.is_empty() {
-                continue;
-            }
             let mut trials = Trials {
                 driver: self,
                 testbed,
@@ -150,28 +131,16 @@ impl Driver<'_> {
                 node,
                 result: &mut result,
             };
-            if let Some(kept) = &wanted.kept {
-                trials.try_kept(kept).await?;
-            } else {
-                let states = listed
-                    .states
-                    .into_iter()
-                    .map(|state| (time_of(state.age), state))
-                    .enumerate();
-                let states = trials.untried_first(
-                    states.skip(1).filter(|(_, (time, _))| *time < harmed_at),
-                    wanted.tried.as_ref(),
-                );
-                let left = wanted.time.0.saturating_sub(began.elapsed());
-                trials
-                    .try_all(&states, &writes, Instant::now() + left / (nodes - node) as u32)
-                    .await?;
-            }
+            let Some(states) = trials.list(harmed_at, &mut record.stalls).await? else {
+                continue;
+            };
+            let share = wanted.time.0.saturating_sub(began.elapsed()) / (nodes - node) as u32;
+            trials.try_wanted(wanted, states, &writes, share).await?;
             testbed.ask_tracer(node, Request::BuildState(0, None)).await?;
         }
         result.time = to_nanos(began.elapsed());
         record.interrupted |= *self.run.interrupt.borrow();
-        record.crash_states = serves.then_some(result);
+        record.crash_states = Some(result);
         Ok(())
     }
 
@@ -287,6 +256,59 @@ fn long_holds(
 type Listed = (usize, (Nanos, CrashState));
 
 impl Trials<'_> {
+    /// The states of the node from before `harmed_at`; `None` if none can be tried. Long holds for their copies are added to `stalls`.
+    async fn list(
+        &mut self,
+        harmed_at: Nanos,
+        stalls: &mut Vec<Stall>,
+    ) -> Result<Option<Vec<Listed>>, Failure> {
+        let (asked, request) = (
+            self.driver.clock.now(),
+            Request::ListStates(self.driver.run.options.seed),
+        );
+        let listed = self.testbed.ask_tracer(self.node, request).await?.crash_states;
+        // The ages are from the arrival of the request.
+        let time_of = |age: Duration| asked.saturating_sub(to_nanos(age));
+        stalls.extend(long_holds(&listed.holds, time_of));
+        self.result.left_out += listed.left_out;
+        let (name, unseen) = (self.testbed.name(self.node), listed.unseen.union(&listed.outside));
+        self.result
+            .unseen
+            .extend(unseen.map(|what| format!("{what} on {name}")));
+        // A node would find newer data outside of its directory.
+        if self.result.is_store_down || !listed.outside.is_empty() {
+            return Ok(None);
+        }
+        let states = listed
+            .states
+            .into_iter()
+            .map(|state| (time_of(state.age), state))
+            .enumerate();
+        Ok(Some(
+            states
+                .skip(1)
+                .filter(|(_, (time, _))| *time < harmed_at)
+                .collect(),
+        ))
+    }
+
+    /// Tries the states that are wanted, for about this `time`.
+    async fn try_wanted(
+        &mut self,
+        wanted: &CrashStates,
+        states: Vec<Listed>,
+        writes: &Writes,
+        time: Duration,
+    ) -> Result<(), Failure> {
+        let tried = match &wanted.asked_by {
+            AskedBy::Replay(kept) => return self.try_kept(kept).await,
+            AskedBy::Hunt(tried) => Some(tried),
+            AskedBy::Scenario => None,
+        };
+        let states = self.untried_first(states.into_iter(), tried);
+        self.try_all(&states, writes, Instant::now() + time).await
+    }
+
     /// Puts the first state of each class in front, unless another node or an earlier run has `tried` that class.
     fn untried_first(
         &self,

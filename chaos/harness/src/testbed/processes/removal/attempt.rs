@@ -1,15 +1,19 @@
 //! One attempt at the next membership change, which runs in the background.
 
-use proto::raft::MemberRole;
-use record::Role;
+use std::time::Duration;
+
+use engine::operator::{self, Change};
+use record::{Evidence, Role, neutral_evidence};
 use stores::target::BoxFuture;
 
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
 use crate::store::Order;
-use crate::testbed::processes::admin::members;
-use crate::testbed::processes::membership::{Change, request_change};
+use crate::testbed::processes::admin::member;
 use crate::testbed::processes::operators::Operator;
+
+/// The operator of the reference store repeats its requests for this long in one attempt.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// What a node is to become.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +29,6 @@ pub(super) enum Goal {
 #[derive(Debug)]
 pub(super) struct MembershipStatus {
     pub(super) is_member: bool,
-    pub(super) is_voter: bool,
     /// All nodes that are no members, if the store needs to know them.
     pub(super) absent: Vec<usize>,
 }
@@ -35,32 +38,39 @@ impl Goal {
         match self {
             Goal::Known => true,
             Goal::Removed => !seen.is_member,
-            Goal::Member => seen.is_member,
-            Goal::Voter => seen.is_voter,
+            // The members of other stores vote at once.
+            Goal::Member | Goal::Voter => seen.is_member,
         }
     }
 }
 
-/// Sends the request to remove `node` to the node `via`, and returns its answer.
+/// Sends the request to remove `node` to the node `via`. Only with the reference store is its answer evidence of an effect.
 pub(super) fn request_removal(
     cluster: &Cluster,
     monitor: &Monitor,
+    of_reference_store: operator::Operator,
     via: usize,
     node: usize,
-) -> BoxFuture<'static, Result<(), String>> {
-    if let Some(operator) = Operator::of(cluster, monitor) {
-        return Box::pin(async move {
-            operator
-                .requests()
-                .ask(&operator.plan, Order::Remove, via, node)
-                .await
-        });
-    }
-    let (address, name) = (cluster.nodes()[via].address(), cluster.own_name(node));
-    let monitor = monitor.clone();
+) -> BoxFuture<'static, Evidence> {
+    let has_led = monitor
+        .log()
+        .last_sample(via)
+        .is_some_and(|sample| sample.role == Role::Leader);
+    let (asked, member) = (member(cluster, via), member(cluster, node));
+    let Some(operator) = Operator::of(cluster, monitor) else {
+        return Box::pin(async move { of_reference_store.remove_once(&asked, has_led, &member).await });
+    };
     Box::pin(async move {
-        let answer = request_change(&address, &name, &Change::Remove, &monitor).await;
-        answer.map(drop).map_err(|status| status.message().to_owned())
+        let answer = operator
+            .requests()
+            .ask(&operator.plan, Order::Remove, via, node)
+            .await;
+        let answer = answer.err().unwrap_or_else(|| "it agreed".to_owned());
+        let role = if has_led { ", which led," } else { "" };
+        neutral_evidence(format!(
+            "{}{role} was asked to remove {}: {answer}",
+            asked.name, member.name
+        ))
     })
 }
 
@@ -69,6 +79,7 @@ pub(super) fn request_removal(
 pub(super) fn attempt(
     cluster: &Cluster,
     monitor: &Monitor,
+    of_reference_store: operator::Operator,
     node: usize,
     goal: Goal,
     turn: usize,
@@ -88,11 +99,9 @@ pub(super) fn attempt(
                 Goal::Voter => Some(Change::Promote),
             };
             Box::pin(by_admin_service(
-                settled_leader(cluster, monitor),
+                of_reference_store,
                 cluster.own_name(node),
-                goal,
                 change,
-                monitor.clone(),
             ))
         }
     }
@@ -107,11 +116,7 @@ async fn by_operators(
     let (via, requests) = (via.ok_or(NO_LEADER)?, operator.requests());
     let absent = requests.absent(&operator.plan, via).await?;
     let is_member = !absent.contains(&node);
-    let seen = MembershipStatus {
-        is_member,
-        is_voter: is_member,
-        absent,
-    };
+    let seen = MembershipStatus { is_member, absent };
     if goal.is_reached(&seen) {
         return Ok(seen);
     }
@@ -121,44 +126,26 @@ async fn by_operators(
 }
 
 async fn by_admin_service(
-    leader: Option<String>,
+    operator: operator::Operator,
     name: String,
-    goal: Goal,
     change: Option<Change>,
-    monitor: Monitor,
 ) -> Result<MembershipStatus, String> {
-    let leader = leader.ok_or(NO_LEADER)?;
-    let answer = members(&leader, &monitor).await;
-    let membership = answer.map_err(|status| status.message().to_owned())?;
-    let member = membership.members.iter().find(|member| member.node_id == name);
-    let seen = MembershipStatus {
-        is_member: member.is_some(),
-        is_voter: member.is_some_and(|member| member.role() == MemberRole::Voter),
-        absent: Vec::new(),
+    let is_member = match &change {
+        Some(change) => {
+            let made = operator.make(&name, change, ATTEMPT_TIMEOUT).await;
+            made.map(|_| *change != Change::Remove)
+                .map_err(|error| error.message().to_owned())?
+        }
+        None => operator
+            .is_member(&name, ATTEMPT_TIMEOUT)
+            .await
+            .ok_or(NO_LEADER)?,
     };
-    if goal.is_reached(&seen) {
-        let is_settled = membership.committed && !membership.joint;
-        return is_settled.then_some(seen).ok_or_else(|| NOT_SHOWN.to_owned());
-    }
-    if let Some(change) = change {
-        let answer = request_change(&leader, &name, &change, &monitor).await;
-        answer.map_err(|status| status.message().to_owned())?;
-    }
-    Err(NOT_SHOWN.to_owned())
+    Ok(MembershipStatus {
+        is_member,
+        absent: Vec::new(),
+    })
 }
 
 const NO_LEADER: &str = "there was no leader";
 const NOT_SHOWN: &str = "the committed members do not show the change";
-
-/// The address of the leader of the latest term, once it has committed an entry of its own. No change that an earlier leader has begun can
-/// be committed without its knowledge then.
-fn settled_leader(cluster: &Cluster, monitor: &Monitor) -> Option<String> {
-    let leader = monitor.leader_name()?;
-    let log = monitor.log();
-    let mut samples = (0..cluster.nodes().len()).filter_map(|node| log.last_sample(node));
-    let has_committed = samples.any(|sample| {
-        let term = sample.log.as_ref().and_then(|log| log.term_at(sample.commit));
-        matches!(sample.role, Role::Leader | Role::Follower) && term == Some(log.term())
-    });
-    cluster.addresses().remove(&leader).filter(|_| has_committed)
-}

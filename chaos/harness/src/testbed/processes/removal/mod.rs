@@ -26,8 +26,8 @@ const PATIENCE: Nanos = 8_000_000_000;
 /// How far a removal has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// One request was sent to this node.
-    Asked(usize),
+    /// One request was sent.
+    Asked,
     /// Attempts are made until the node has reached this goal.
     Until(Goal),
     /// The member is gone, and its process may still run.
@@ -92,25 +92,14 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             evidence: Vec::new(),
         };
         if let Some(via) = via {
-            let [name, asked] = [node, via].map(|node| self.cluster.nodes()[node].name().to_owned());
-            let led = self
-                .monitor
-                .log()
-                .last_sample(via)
-                .is_some_and(|sample| sample.role == Role::Leader);
-            let answer = request_removal(&self.cluster, &self.monitor, via, node);
-            removal.stage = Stage::Asked(via);
-            removal.request.spawn(async move {
-                let (answer, role) = (answer.await, if led { ", which led," } else { "" });
-                let is_effective = led || answer.is_ok();
-                let answer = answer.err().unwrap_or_else(|| "it agreed".to_owned());
-                let what = format!("{asked}{role} was asked to remove {name}: {answer}");
-                if is_reference_store {
-                    evidence_of(is_effective, what)
-                } else {
-                    neutral_evidence(what)
-                }
-            });
+            removal.stage = Stage::Asked;
+            removal.request.spawn(request_removal(
+                &self.cluster,
+                &self.monitor,
+                self.operator(),
+                via,
+                node,
+            ));
         } else {
             self.insist_on_removal(&mut removal);
         }
@@ -157,18 +146,14 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let (node, now) = (removal.node, self.clock.now());
         let name = self.cluster.nodes()[node].name().to_owned();
         match removal.stage {
-            Stage::Asked(via) => {
+            Stage::Asked => {
                 if let Some(answer) = removal.request.try_join_next() {
                     removal.evidence.extend(answer.ok());
-                    removal.since = now;
-                }
-                // A suspended process reads the request when it resumes.
-                let has_read =
-                    self.cluster.nodes()[via].pid().is_none() || self.has_responded(via, removal.since);
-                if removal.request.is_empty() && !self.cluster.kind().is_reference_store() {
-                    self.insist_on_removal(removal);
-                } else if removal.request.is_empty() && has_read {
-                    removal.enter(Stage::Until(Goal::Known), now);
+                    if self.cluster.kind().is_reference_store() {
+                        removal.enter(Stage::Until(Goal::Known), now);
+                    } else {
+                        self.insist_on_removal(removal);
+                    }
                 }
             }
             Stage::Until(Goal::Removed) | Stage::Done => {}
@@ -260,7 +245,14 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             && (removal.attempts == 0 || now >= removal.last_attempt + ATTEMPT_INTERVAL)
         {
             (removal.attempts, removal.last_attempt) = (removal.attempts + 1, now);
-            let next = attempt(&self.cluster, &self.monitor, removal.node, goal, removal.attempts);
+            let next = attempt(
+                &self.cluster,
+                &self.monitor,
+                self.operator(),
+                removal.node,
+                goal,
+                removal.attempts,
+            );
             removal.attempt.spawn(next);
         }
         None

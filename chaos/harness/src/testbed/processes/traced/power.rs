@@ -8,7 +8,7 @@ use tracer::{Action, Model, Operation, Request, Rule, RuleId};
 use super::super::process;
 use super::{Processes, unseen};
 use crate::cluster::Cluster;
-use crate::testbed::{Injection, PowerCut, Result, Testbed};
+use crate::testbed::{Deviation, Injection, PowerCut, Result, Testbed};
 
 /// A power cut waits at most this long for a sync, so that it falls between a write and its sync.
 const SYNC_WAIT_MAX: Duration = Duration::from_millis(200);
@@ -59,6 +59,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 .push(cut.record_traced_loss(&who, &report.loss));
             let name = self.name(node);
             if let Some(unseen) = unseen(&name, &report) {
+                injection.deviations.push(Deviation::KeptUnseen);
                 injection.add_evidence(
                     false,
                     format!(
