@@ -112,7 +112,8 @@ versions:
     permuted: 25
     shaped: 25
   3:
-    auxiliary: { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|1|1|2|2, arguments: fixed|varied|varied|varied, operator: true|true|false }
+    auxiliary:
+      { watches: 0|1|1|2, scans: 0|1|1, sessions: 0|1|1|2|2, arguments: fixed|varied|varied|varied, operator: true|true|false, vary_nodes: true }
     followed: 35
     faults: 6
     free: 40

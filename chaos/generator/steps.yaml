@@ -75,6 +75,8 @@ faults:
       - disk: { target: d, effect: io-error, count: 1, evict: true|false, for: *long }
   # So long that windows are full, and retries rare.
   - { since: 3, weight: 2, partition|pause|kill: { target: a|a|old, for: 4T..14T } }
+  # Each message has another delay, of about an election, so that answers to one election arrive during the next.
+  - { since: 3, weight: 2, latency: { target: all, delay: 1.3T..1.6T, jitter: 1.25T, for: 6T..8T } }
   # Within what a lease allows.
   - { since: 3, clock: { target: *any, drift: 5%..9%|-5%..-9%, for: 2T..5T } }
 

@@ -166,7 +166,7 @@ impl<'a> Page<'a> {
         self.paragraph("## Faults");
         self.paragraph(&description(self.defined("Faults")));
         self.paragraph(
-            "That is `faults: [kill: { … }, …]`, `faults: random`, `faults: { random: [KIND, …] }` with [these kinds](#random-kind), or [`faults: { episodes: 2 }`](episodes.md#drawn-episodes).",
+            "That is `faults: [kill: { … }, …]`, `faults: random`, `faults: { random: [KIND, …] }` with [these kinds](#random-kind), or [`faults: { episodes: 3 }`](episodes.md#drawn-episodes).",
         );
         let timed = self.defined("Kill");
         self.paragraph("### Common fields");

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use checker::IndexOrder;
-use engine::auxiliary::{Arguments, AuxiliaryConfig};
+use engine::auxiliary::AuxiliaryConfig;
 use engine::groups::{Group, ShapeControl};
 use engine::operator::Routine;
 use engine::run::LoadConfig;
@@ -54,6 +54,8 @@ pub struct Setup {
     pub auxiliary: AuxiliaryConfig,
     /// What the operator does on its own during the load, if anything.
     pub routine: Option<Routine>,
+    /// The seed draws small limits and the form of the load's requests, and interrupts some starts.
+    pub varies_nodes: bool,
     /// Clients read the local state of any node.
     pub stale_reads: bool,
     /// Responses are checked for freshness as they arrive.
@@ -166,9 +168,11 @@ impl Simulation {
             setup.seed,
             setup.clocks_are_right,
         );
-        if let Arguments::Varied { value_bytes_max } = setup.auxiliary.arguments {
+        if setup.varies_nodes {
             // A compare-and-swap has two values.
-            world.vary(2 * value_bytes_max as usize + setup.load.workload.key_size.unwrap_or(0));
+            world.vary(
+                2 * setup.load.workload.value_size.largest() + setup.load.workload.key_size.unwrap_or(0),
+            );
         }
         world.keep_going = setup.keep_going;
         world.message_log = setup.logs_messages.then(MessageLog::default);

@@ -86,6 +86,7 @@ fn start(plan: &Plan, seed: u64) -> Simulation {
             arguments: Arguments::Fixed,
         },
         routine: None,
+        varies_nodes: false,
         stale_reads: false,
         checks_index_order: true,
         clocks_are_right: true,

@@ -21,7 +21,6 @@ impl Deadline {
     /// `None` without a valid `grpc-timeout`.
     pub(crate) fn from_now(headers: &HeaderMap) -> Option<Deadline> {
         let timeout = parse(headers.get("grpc-timeout")?.to_str().ok()?)?;
-
         Deadline::after(Instant::now(), timeout)
     }
 

@@ -31,7 +31,7 @@ pub struct Service<'a> {
 }
 
 impl Service<'_> {
-    /// Takes a request. The replica's time has `started_at` then, and `clock_ms` reads the clock of the protocol.
+    /// Takes a request. The replica's time counts from `started_at`, and `clock_ms` reads the clock of the protocol.
     pub fn on_request(&mut self, request: ClientRequest, started_at: Instant, clock_ms: &impl Fn() -> u64) {
         let since_start =
             |deadline: Option<Instant>| deadline.map(|at| at.saturating_duration_since(started_at));

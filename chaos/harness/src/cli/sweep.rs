@@ -177,7 +177,7 @@ fn to_json(selected: &SelectedScenario, first: u64, tally: &Tally, took: Duratio
         "kind": "sweep",
         "scenario": selected.label,
         "generator": selected.scenario.generator_version(),
-    "first_seed": first,
+        "first_seed": first,
         "seeds": tally.seeds,
         "outcomes": tally.outcomes,
         "found": tally.found.iter().map(|(outcome, found)| (outcome.name(), found)).collect::<BTreeMap<_, _>>(),

@@ -20,7 +20,7 @@ Episodes are drawn from the seed, and scored at each [level of evidence](docs/ch
 Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart. Those that also say `studied` have led to
 changes of the suite since. Only the others tell how it does on bugs that it has never met.
 
-Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1. 
+Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1.
 [Simulator](docs/simulator.md#planted-bugs) explains `chaos mutants`.
 ";
 

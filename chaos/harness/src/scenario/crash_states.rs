@@ -23,7 +23,6 @@ pub(crate) struct CrashStates {
     pub(crate) time: Span,
     /// The file system, which decides what may be lost.
     pub(crate) model: Model,
-
     #[serde(skip)]
     pub(crate) asked_by: AskedBy,
 }

@@ -123,7 +123,7 @@ impl JsonSchema for Faults {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A list of faults; `random` to draw them from the seed of the run, optionally from the given kinds; or `episodes: 2` to draw episodes.",
+            "description": "A list of faults; `random` to draw them from the seed of the run, optionally from the given kinds; or `episodes: 3` to draw episodes.",
             "anyOf": [
                 { "const": RANDOM },
                 {

@@ -110,6 +110,7 @@ impl Serialize for Workload {
         let beside = self.beside();
         let optional = usize::from(self.arguments.is_some())
             + usize::from(self.operator.is_some())
+            + usize::from(self.vary_nodes.is_some())
             + usize::from(self.key_size.is_some());
         let length = 6 + optional + beside.kinds().count() + if self.groups.is_empty() { single } else { 1 };
         let mut fields = serializer.serialize_struct("Workload", length)?;
@@ -138,6 +139,9 @@ impl Serialize for Workload {
         fields.serialize_field("sessions", &self.sessions)?;
         if let Some(operator) = &self.operator {
             fields.serialize_field("operator", operator)?;
+        }
+        if let Some(vary_nodes) = &self.vary_nodes {
+            fields.serialize_field("vary_nodes", vary_nodes)?;
         }
         if let Some(arguments) = &self.arguments {
             fields.serialize_field("arguments", arguments)?;

@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storefile::model::IsolationModel;
 
+use super::generator::DrawnBy;
 use super::workloads::with_fields_of_workloads;
 use super::{At, Demands, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
@@ -63,9 +64,9 @@ pub struct Scenario {
     /// The checks that the scenario's file names, and what the command line demands besides.
     #[serde(skip)]
     pub demands: Demands,
-    /// The version of the generator that has drawn the episodes, if one has. A file has either that, or the episodes.
+    /// A file has either the version of the generator, or the episodes that it has drawn.
     #[serde(skip)]
-    pub(crate) drawn_by: Option<u32>,
+    pub(crate) drawn_by: DrawnBy,
     /// How much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
     pub(crate) memory_allowance: super::MemoryAllowance,
@@ -154,8 +155,11 @@ with_list!(with_fields_of_workloads! {
         /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
         pub sessions: Spanned<u32>,
         /// Whether an operator lists the members, asks for what must be refused, and adds, moves and removes learners that never start. Only
-        /// `raft` supports it. By default, only the simulator has one.
+        /// `raft` supports it. The default is `false`.
         pub(crate) operator: Option<Spanned<bool>>,
+        /// Whether the seed gives simulated nodes small limits, interrupts some of their starts, and may send them the load in batches. Real
+        /// processes stay as they are. The default is `false`.
+        pub(crate) vary_nodes: Option<bool>,
         /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
         pub(crate) arguments: Option<Arguments>,
     }
@@ -177,6 +181,7 @@ with_list!(with_fields_of_workloads! {
         scans: 1.into(),
         sessions: 1.into(),
         operator: None,
+        vary_nodes: None,
         arguments: None,
     }
 });
@@ -191,8 +196,7 @@ pub(crate) enum Arguments {
     /// A few ordinary values.
     #[default]
     Fixed,
-    /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API. The simulator also makes limits of the
-    /// store small.
+    /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API.
     Varied,
 }
 

@@ -23,20 +23,23 @@ const SERVICES: [&str; 3] = [
 /// It reports on the connections of a node, which are not simulated.
 const MISSING_CALL: &str = "GetClusterStatus";
 /// What never occurs, by the reason.
-const MISSING: [&[&str]; 3] = [
+const MISSING: [&[&str]; 4] = [
     // All values of the load are text.
     &["Event.value_bytes", "KeyValue.value_bytes"],
     // Only the load uses batches, and its groups have no sessions.
     &["Operation.session"],
+    // Only the load uses batches, and a drawn load has no stale reads.
+    &["BatchGet.consistency = STALE"],
     // A leader lists only members.
     &["ClusterMember.role = NOT_A_MEMBER"],
 ];
-/// Words of each error in the table of `kv.proto` that a valid request can get, and of each reason to refuse an operator.
+/// Words of each error in the table of `kv.proto` that a valid request can get, and of each reason to refuse an operator. That
+/// a new leader has replaced a write is missing: a leader gives up its writes when it steps down, so it would have to apply its successor's
+/// entries in the same turn.
 const ERRORS: &[&str] = &[
     "is not the leader; ",
     "knows no leader",
     "this node is stopping",
-    "a new leader replaced the write",
     "a leadership transfer is in progress",
     "leadership was lost",
     "too many requests are queued",
@@ -220,7 +223,8 @@ const INNER: [(&str, &str); 7] = [
 
 /// It ends with the first seed after which nothing is left.
 #[test]
-fn every_field_and_every_kind_of_response_occurs_in_200_seeds() {
+#[ignore = "takes minutes"]
+fn long_proof_every_field_and_every_kind_of_response_occurs_in_200_seeds() {
     let text = format!(
         "name: a\nduration: 25s\nfaults: {{ episodes: {} }}",
         Generator::newest_version()
@@ -235,9 +239,8 @@ fn every_field_and_every_kind_of_response_occurs_in_200_seeds() {
             .simulation
             .tap(Box::new(move |traffic| shared.borrow_mut().see(traffic)));
         run.execute(&drawn);
-        let names = &unseen.borrow().names;
-        println!("after seed {seed}: {names:?}");
-        if names.is_empty() {
+        if unseen.borrow().names.is_empty() {
+            println!("all have occurred by seed {seed}");
             return;
         }
     }

@@ -185,7 +185,7 @@ fn nodes_in_role(record: &RunRecord, role: &str) -> Vec<String> {
 
 #[test]
 fn an_episode_inherits_the_node_that_was_hit_last_and_the_roles_by_name() {
-    let pair = "- { name: first, roles: { x: random, y: random }, steps: [pause: { target: x, for: 1T }, kill: { target: y, for: 2T }] }\n\
+    let pair = "- { name: first, roles: { x: random, z: random }, steps: [pause: { target: x, for: 1T }, kill: { target: z, for: 2T }] }\n\
          - { name: next, wait: false, roles: { hit: previous.target, same: previous.x, old: leader }, steps: [pause: { target: old, for: 1T }] }\n";
     let scenario = scenario(&pair.repeat(4));
     let (record, _) = Run::new(
@@ -195,8 +195,8 @@ fn an_episode_inherits_the_node_that_was_hit_last_and_the_roles_by_name() {
         None,
     )
     .finish();
-    let [x, y, hit, same, old] = ["x", "y", "hit", "same", "old"].map(|role| nodes_in_role(&record, role));
-    assert_eq!((x.len(), &hit, &same), (4, &y, &x));
+    let [x, z, hit, same, old] = ["x", "z", "hit", "same", "old"].map(|role| nodes_in_role(&record, role));
+    assert_eq!((x.len(), &hit, &same), (4, &z, &x));
     assert!(
         (0..4).all(|pair| old[pair].starts_with('n') && old[pair] != hit[pair] && old[pair] != same[pair]),
         "{old:?}"

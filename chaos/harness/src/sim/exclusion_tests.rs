@@ -1,4 +1,5 @@
-//! For each rule of the generator that concerns the reference store: an episode that the rule refuses, and that the correct store fails.
+//! Episodes that an exclusion of the generator refuses, and that the correct store fails. The simulator cannot show that for a move of all
+//! nodes, because it has no addresses, nor for damage to a majority, which no scenario may have.
 
 use super::*;
 
@@ -8,7 +9,7 @@ const GROUPS: &str = "[{ mix: { get: 1 }, keys: hot, rate: 100/s, timeout: 8T },
 fn assert_fails(cluster: &str, episode: &str, words: &str) {
     let text = format!(
         "name: a\nduration: 60s\nfailover_time: 250ms\ncluster: {cluster}\n\
-         workload: {{ groups: {GROUPS}, watches: 0, scans: 0, sessions: 0, operator: false }}\nepisodes: [{{ name: e, {episode} }}]"
+         workload: {{ groups: {GROUPS}, watches: 0, scans: 0, sessions: 0 }}\nepisodes: [{{ name: e, {episode} }}]"
     );
     let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
     let mut reasons = (1..=40).map(|seed| simulate(&scenario, seed, false).verdict.reason);

@@ -134,7 +134,7 @@ pub struct Definition {
     /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards
     /// a majority.
     pub max_voters: Option<std::num::NonZeroU32>,
-    /// The sizes and settings that `faults: { episodes: 2 }` and `chaos hunt` draw from.
+    /// The sizes and settings that `faults: { episodes: 3 }` and `chaos hunt` draw from.
     #[serde(default)]
     pub episodes: Episodes,
     /// Whether each `fail`, `mismatch` and `absent` of the client is known to be right, and its `cas` to be atomic, so that a violation may

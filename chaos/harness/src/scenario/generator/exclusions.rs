@@ -1,7 +1,7 @@
 //! What a run does not draw although its store and its place offer it. This is the only such list, and a hunt prints it.
 //!
-//! From version 3 on, a rule is there because a correct store fails without it, or because the store file says so. The rules that end with
-//! version 2 were wider than that, and stay for the seeds of these versions.
+//! From version 3 on, a rule is there because a correct store need not survive what it refuses, or because the store file says so.
+//! The rules that end with version 2 were wider than that, and stay for the seeds of these versions.
 
 use std::ops::RangeInclusive;
 
@@ -66,19 +66,25 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
         refuses: |limits, episode| episode.steps.iter().any(|step| limits.alters_data(step)),
     },
     Exclusion {
-        versions: ALL,
+        versions: FROM_3,
         what: "damage to more than a minority of the nodes of a run, or to more than one if it removes members",
         why: "a majority has to keep all its data",
         concerns: Capability::Kill,
         applies: |limits| limits.store.survives_damage,
-        refuses: |limits, episode| {
-            let mut altering = episode.steps.iter().filter(|step| limits.alters_data(step));
-            altering.any(|step| !is_aimed_at_d(step))
-        },
+        refuses: damages_another_than_d,
+    },
+    Exclusion {
+        versions: FROM_3,
+        what: "in the simulator, a torn write during the start of a node whose log is damaged",
+        why: "the node could not tell how far its log went, and would refuse to start",
+        concerns: Capability::Membership,
+        applies: |limits| limits.store.survives_damage,
+        // The simulator interrupts starts by itself.
+        refuses: |_, _| false,
     },
     Exclusion {
         versions: ALL,
-        what: "a restore from a backup without a restart since the copy, or beside another fault than a transfer or a snapshot",
+        what: "a restore from a backup without a restart since the copy, before the cluster is whole, or beside another fault than a transfer or a snapshot",
         why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
         applies: |limits| limits.store.survives_damage,
@@ -154,6 +160,14 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
     },
     Exclusion {
         versions: RELEASED,
+        what: "damage to another node than n1",
+        why: OLD_RULE,
+        concerns: Capability::Kill,
+        applies: |limits| limits.store.survives_damage,
+        refuses: damages_another_than_d,
+    },
+    Exclusion {
+        versions: RELEASED,
         what: "a fault of a clock with `lease-reads`",
         why: OLD_RULE,
         concerns: Capability::Clocks,
@@ -219,6 +233,11 @@ fn has_leases(limits: &Limits<'_>) -> bool {
 
 fn uses_leases(limits: &Limits<'_>) -> bool {
     stores::raft::relies_on_clocks(&limits.scenario.cluster.settings())
+}
+
+fn damages_another_than_d(limits: &Limits<'_>, episode: &Episode) -> bool {
+    let mut altering = episode.steps.iter().filter(|step| limits.alters_data(step));
+    altering.any(|step| !is_aimed_at_d(step))
 }
 
 /// Whether a step hits only the node that may be damaged.

@@ -68,7 +68,6 @@ struct Changes {
     permuted: Option<u32>,
     shaped: Option<u32>,
     followed: Option<u32>,
-    patterns: Option<usize>,
     faults: Option<usize>,
     every: Option<usize>,
     free: Option<u32>,
@@ -86,7 +85,6 @@ impl Runs {
             self.permuted = changes.permuted.unwrap_or(self.permuted);
             self.shaped = changes.shaped.unwrap_or(self.shaped);
             self.followed = changes.followed.unwrap_or(self.followed);
-            self.patterns = changes.patterns.unwrap_or(self.patterns);
             self.faults = changes.faults.unwrap_or(self.faults);
             self.every = changes.every.unwrap_or(self.every);
             self.free = changes.free.unwrap_or(self.free);
@@ -140,6 +138,8 @@ pub(super) struct Auxiliary {
     #[serde(default)]
     pub(super) arguments: Arguments,
     pub(super) operator: Option<bool>,
+    /// It applies to the runs with varied arguments.
+    pub(super) vary_nodes: Option<bool>,
 }
 
 /// An entry of [`Runs::backgrounds`].

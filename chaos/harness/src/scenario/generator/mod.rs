@@ -149,7 +149,7 @@ impl Generator {
 
     /// The scenario with everything drawn.
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
-        (scenario.faults, scenario.drawn_by) = (Faults::default(), Some(self.version()));
+        (scenario.faults, scenario.drawn_by) = (Faults::default(), DrawnBy(Some(self.version())));
         // The linter has reported the error.
         let Ok(library) = self.library() else {
             return scenario;
@@ -211,12 +211,22 @@ impl Library {
     }
 }
 
+/// The version of the generator that has drawn the episodes of a scenario, if one has. Scenarios that differ only in it run alike, and are equal.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DrawnBy(Option<u32>);
+
+impl PartialEq for DrawnBy {
+    fn eq(&self, _: &DrawnBy) -> bool {
+        true
+    }
+}
+
 impl Scenario {
     /// The version of the generator that draws the scenario's episodes, or has drawn them.
     pub(crate) fn generator_version(&self) -> Option<u32> {
         match &self.faults {
             Faults::Episodes(generator) => Some(generator.version()),
-            _ => self.drawn_by,
+            _ => self.drawn_by.0,
         }
     }
 

@@ -97,6 +97,7 @@ impl Scenario {
             sessions,
             arguments,
             operator,
+            vary_nodes,
         }) = decide(&runs.auxiliary, rng).read()
         {
             workload.arguments = workload
@@ -104,6 +105,9 @@ impl Scenario {
                 .or(Some(arguments).filter(|drawn| *drawn != Arguments::Fixed));
             if has_operator && workload.operator.is_none() {
                 workload.operator = operator.map(Spanned::from);
+            }
+            if has_operator && workload.arguments == Some(Arguments::Varied) {
+                workload.vary_nodes = workload.vary_nodes.or(vary_nodes);
             }
             // The counts are 0 already for clients that are not offered.
             for (count, default, drawn) in [

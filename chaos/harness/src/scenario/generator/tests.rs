@@ -348,9 +348,10 @@ fn version_3_follows_up_at_once_for_every_store_that_survives_it() {
 #[test]
 fn version_3_excludes_values_and_combinations_where_version_2_excludes_kinds() {
     let allows = |nodes: u32, steps: &str| {
+        let roles = if steps.contains("target: d,") { "d: n1" } else { "" };
         let text = format!(
             "name: a\nduration: 60s\ncluster: {{ nodes: {nodes}, with: {{ lease-reads: true }} }}\n\
-             episodes: [{{ name: e, roles: {{ d: n1 }}, steps: [{steps}] }}]"
+             episodes: [{{ name: e, roles: {{ {roles} }}, steps: [{steps}] }}]"
         );
         let scenario = Scenario::parse("a.yaml", &text).unwrap();
         [2, 3].map(|version| {
