@@ -91,7 +91,7 @@ pub(super) struct RunArgs {
     #[arg(help_heading = "Runs", hide_short_help = true)]
     pub(super) jobs: Option<Jobs>,
 
-    /// Show what is publicly known about the installed stores.
+    /// Reproduce the known problems of the installed stores, each on a cluster of its own.
     ///
     /// The gallery also shows the settings that prevent a problem. `--target` selects one of the stores, and names select scenarios.
     #[arg(long, conflicts_with_all = ["engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]

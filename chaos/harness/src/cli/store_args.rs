@@ -27,7 +27,7 @@ pub(super) struct SecretArgs {
 
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct StoreArgs {
-    /// Store to test instead of the one in the scenarios, such as etcd or my-store.yaml.
+    /// Store to test, such as etcd or my-store.yaml. By default that of the scenario, or else raft.
     #[arg(long, value_name = "STORE", value_parser = TargetArg::parse, long_help = target_help())]
     pub(super) target: Option<TargetArg>,
 
@@ -112,7 +112,7 @@ impl StoreArgs {
 fn target_help() -> String {
     let names: Vec<String> = Store::names().iter().map(|name| format!("`{name}`")).collect();
     format!(
-        "Store to test instead of the one in the scenarios.\n\nOne of {}, or the path of a store file, such as my-store.yaml. `raft` is \
+        "Store to test. By default that of the scenario, or else raft.\n\nOne of {}, or the path of a store file, such as my-store.yaml. `raft` is \
          the reference store; the others have to be installed. `run` and `validate` also take the URL of a running \
          cluster, such as rediss://cache:6379.",
         names.join(", ")

@@ -39,7 +39,7 @@ impl JsonSchema for Within {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A deadline such as 10s; true for ten seconds, false for none. A run on another store than `raft` can measure it: `measured`, or `adaptive` if the faults are to wait for the store too.",
+            "description": "A deadline such as 10s; true for ten seconds, false for none. A run on a store other than `raft` can measure it: `measured`, or `adaptive` if the faults are to wait for the store too.",
             "anyOf": [{ "type": "boolean" }, generator.subschema_for::<Span>(), { "enum": ["measured", "adaptive"] }],
         })
     }

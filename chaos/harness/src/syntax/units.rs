@@ -60,7 +60,7 @@ impl Within {
     /// The meaning of `true`.
     pub const DEFAULT: Within = Within::By(Span(Duration::from_secs(10)));
 
-    /// `measured`: a run on another store than `raft`, or with episodes, measures the deadline. Elsewhere it is ten seconds, less one
+    /// `measured`: a run on a store other than `raft`, or with episodes, measures the deadline. Elsewhere it is ten seconds, less one
     /// nanosecond that makes the value a sentinel.
     pub(crate) const MEASURED: Within = Within::By(Span(Duration::new(9, 999_999_999)));
     /// `adaptive`: like `measured`, and the faults wait for the store.

@@ -83,7 +83,7 @@ pub(in crate::cli) struct HuntArgs {
     #[arg(long, help_heading = "Runs")]
     pub(super) resume: bool,
 
-    /// The file system of the power cuts and the crash states of other stores than `raft`.
+    /// The file system of the power cuts and the crash states of stores other than `raft`.
     #[arg(
         long,
         value_name = "MODEL",

@@ -13,10 +13,10 @@ use crate::syntax::{Spanned, Time};
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Load")]
 pub(crate) struct Load {
-    /// The factor for the rate of writes of all groups, from 0 to 100. The default is 1.
+    /// Multiplies the write rate of every group, by 0 to 100. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) writes: Option<Spanned<f64>>,
-    /// The factor for their rate of reads.
+    /// Multiplies the read rate of every group, by 0 to 100. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) reads: Option<Spanned<f64>>,
     /// The size of the first values in bytes, up to 1,048,576. The others keep the `value_size` of the workload.
