@@ -40,6 +40,7 @@ fn every_command_and_flag_copes() {
             "check ../stale",
             "pack ../stale",
             "list",
+            "explain serves_again",
             "controls --table ../controls.yaml --scenario alone --budget 0s",
             "new mine",
             "heal",

@@ -216,10 +216,10 @@ fn suspicious_scenarios_run_with_a_warning() {
         found,
         ["`pause leader at 7s for 4s` while `kill n1 at 5s for 4s` may leave no majority"]
     );
-    let found = warnings("name: late\nduration: 10s\nfaults:\n- kill: { target: n1, at: 5s, for: 4s }\n");
+    let found = warnings("name: late\nduration: 10s\nfaults:\n- kill: { target: n1, at: 5s, for: 4800ms }\n");
     assert_eq!(
         found,
-        ["the run ends 1s after the last fault, and recovery may take 10s"]
+        ["the run ends 200ms after the last fault, and recovery may take 10s"]
     );
     let found = warnings("name: blind\nduration: 10s\nworkload: { mix: { put: 1 } }\n");
     assert_eq!(found, ["nothing is read before the end"]);

@@ -68,7 +68,7 @@ pub mod internal {
     pub use crate::view::cost::with_costs;
     pub use crate::view::logs::write_timed_logs;
     pub use crate::view::transactions::proof_lines;
-    pub use crate::view::{with_evidence, with_periods};
+    pub use crate::view::{ExplainCommand, with_evidence, with_periods};
 }
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};

@@ -9,10 +9,10 @@ pub use reports::ColorMode;
 /// `--screen`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 pub enum ScreenMode {
-    /// The live screen if it is useful.
+    /// The live screen if standard error is a terminal, except with `--json` and in CI.
     #[default]
     Auto,
-    /// The live screen if standard error is a terminal.
+    /// The live screen if standard error is a terminal, also in CI.
     On,
     /// A progress bar or plain lines.
     Off,

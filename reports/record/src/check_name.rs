@@ -16,6 +16,9 @@ macro_rules! check_names {
         }
 
         impl CheckName {
+            /// All checks.
+            pub const ALL: &[CheckName] = &[$(CheckName::$variant,)*];
+
             /// The name in files and messages. Programs rely on it: never change one.
             pub const fn as_str(self) -> &'static str {
                 match self {

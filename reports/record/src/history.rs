@@ -7,6 +7,12 @@ use crate::Nanos;
 /// Error of a compare-and-swap that found another value, which is in the event's `value`. The value is absent if the store does not report
 /// it.
 pub const MISMATCH: &str = "mismatch";
+
+/// The error of a simulated operation that a follower has refused, as it should.
+pub const FOLLOWER_REFUSAL: &str = "refused by a follower";
+
+/// Process numbers of auxiliary clients start here, above the process numbers of any load.
+pub const FIRST_AUXILIARY_PROCESS: u64 = 1 << 40;
 /// The `error` of an event whose response may be truncated.
 pub const NO_LENGTH: &str = "the response has no Content-Length";
 

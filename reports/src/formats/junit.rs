@@ -11,7 +11,7 @@ use record::{Anomaly, CheckName, CheckStatus, Run, Suite, ThresholdVerdict, form
 
 use super::suite::{NotWritten, junit, xml};
 use super::{FinishedRun, Format, FormatError};
-use crate::view::ALLOWED_ANOMALY;
+use crate::view::{ALLOWED_ANOMALY, ExplainCommand};
 
 /// JUnit's XML format.
 pub(super) struct Junit;
@@ -74,12 +74,8 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
             CheckStatus::NotPromised => format!("{}: {detail}", ALLOWED_ANOMALY.to_uppercase()),
             _ => detail,
         };
-        (
-            check.name.as_str(),
-            status,
-            format::check_status(check.status),
-            detail,
-        )
+        let word = format::check_status(check.status);
+        case(run, &check.name, described(status, word, &detail, ExplainCommand::of_check(check)))
     });
     let thresholds = run.load.iter().flat_map(|load| &load.thresholds);
     let thresholds = thresholds.map(|threshold| {
@@ -88,25 +84,27 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
             ThresholdVerdict::Fail => (failure(), "fail"),
             ThresholdVerdict::Inconclusive => (TestCaseStatus::skipped(), "inconclusive"),
         };
-        (
-            threshold.expression.as_str(),
-            status,
-            word,
-            threshold.reason.clone(),
-        )
+        case(run, &threshold.expression, described(status, word, &threshold.reason, None))
     });
-    let case = |(name, mut status, word, detail): (&str, TestCaseStatus, &'static str, String)| {
-        if !matches!(status, TestCaseStatus::Success { .. }) {
-            status.set_message(detail.as_str());
-            status.set_type(word);
-            // GitLab only shows the text of the element.
-            status.set_description(detail.as_str());
-        }
-        let mut case = TestCase::new(name, status);
-        case.set_classname(run.name());
-        case
-    };
-    checks.chain(thresholds).map(case).collect()
+    checks.chain(thresholds).collect()
+}
+
+fn case(run: &Run, name: &str, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(name, status);
+    case.set_classname(run.name());
+    case
+}
+
+/// The status with its texts, unless it is a success.
+fn described(mut status: TestCaseStatus, word: &str, detail: &str, help: Option<ExplainCommand>) -> TestCaseStatus {
+    if !matches!(status, TestCaseStatus::Success { .. }) {
+        let help = help.map(|command| format!("\nhelp: {command}"));
+        status.set_message(detail);
+        status.set_type(word);
+        // GitLab only shows the text of the element.
+        status.set_description(format!("{detail}{}", help.unwrap_or_default()));
+    }
+    status
 }
 
 /// The headline of an anomaly. That of transactions names no count and no key, so its proof follows.

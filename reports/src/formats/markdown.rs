@@ -4,7 +4,7 @@ use std::io::Write;
 
 use record::{Run, Suite, format};
 
-use super::suite::{escaped, markdown, one_line};
+use super::suite::{escaped, explain_item, markdown, one_line};
 use super::text::rerun_command;
 use super::{FinishedRun, Format, FormatError};
 use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic, cost, transactions};
@@ -61,6 +61,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     {
         text += &format!("- {}\n", escaped(&note));
     }
+    text.extend(verdict_view.explain.as_ref().map(explain_item));
     let numbers = view::key_numbers(judged, Traffic::of(run).as_ref());
     if !numbers.is_empty() {
         text += "\n| | | |\n|---|--:|---|\n";

@@ -83,8 +83,12 @@ pub(crate) fn hunt_page(hunt: &Hunt, directory: Option<&Path>, links: &Links<'_>
             }
         }
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
-        @if !statements.is_empty() {
-            section #finding { @for statement in statements { p.statement { (with_code(statement)) } } }
+        @let explain = view::explain(hunt);
+        @if !statements.is_empty() || explain.is_some() {
+            section #finding {
+                @for statement in statements { p.statement { (with_code(statement)) } }
+                @if let Some(command) = &explain { (verdict::explain(command)) }
+            }
         }
         @if !hunt.finds.is_empty() {
             section #finds {
@@ -178,6 +182,7 @@ fn find(number: usize, find: &Find, directory: Option<&Path>, links: &Links<'_>)
                 }
                 dt { "Repeat" } dd { code { (format::command(&shrunk.command)) } }
             }
+            @if let Some(command) = view::explain_find(find) { dt { "Help" } dd { code { (command) } } }
         }
     }
 }

@@ -7,7 +7,7 @@ use super::chart::{self, Column};
 use super::tables::badge;
 use super::{banner_of, fold, notes, tone_class};
 use crate::detail::Operation;
-use crate::view::{self, Course, Finding, PROOF_COLUMNS, Tone, VerdictView};
+use crate::view::{self, Course, ExplainCommand, Finding, PROOF_COLUMNS, Tone, VerdictView};
 
 /// Maximum number of folded findings; the table of checks has all.
 const OTHERS_MAX: usize = 20;
@@ -18,7 +18,7 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
     let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
-        @if leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
+        @if verdict_view.explain.is_some() || leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
             section #finding.(tone_class(headline.tone)) aria-label="Finding" {
                 @if let Some(leading) = leading { (finding(leading)) }
                 @for statement in notes::merged(&notes::unnamed(&verdict_view.statements)) { div.statement { (statement) } }
@@ -34,9 +34,14 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
                         p { a href="#checks" { "All checks" } }
                     }
                 }
+                @if let Some(command) = &verdict_view.explain { (explain(command)) }
             }
         }
     }
+}
+
+pub(super) fn explain(command: &ExplainCommand) -> Markup {
+    html! { p.muted { "What this means, and what to do: " code { (command) } } }
 }
 
 pub(super) fn icon(tone: Tone) -> &'static str {

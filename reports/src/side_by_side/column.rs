@@ -337,7 +337,7 @@ impl Measured {
         let faults = run.timeline.as_ref().map_or(&[][..], |timeline| &timeline.faults);
         if judged.costs.len() < faults.len() {
             self.doubts
-                .push("it has no costs of faults, which releases before 0.3.0 did not record".to_owned());
+                .push("it has no costs of faults, which releases before 1.0.0 did not record".to_owned());
         }
         let outcome = run
             .verdict

@@ -1,10 +1,10 @@
 //! The verdict of a run, in the same words on every page, list, summary and export.
 
 use record::{
-    CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
+    CheckName, CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
 };
 
-use super::{Course, Finding, JudgedRun, Shortened};
+use super::{Course, ExplainCommand, Finding, JudgedRun, Shortened};
 
 /// The word for a run that only passes because the manual of the store allows what was found.
 pub(crate) const ALLOWED_ANOMALY: &str = "Allowed anomaly";
@@ -88,6 +88,7 @@ pub(crate) struct VerdictView<'a> {
     /// What happened around the leading finding.
     pub(crate) course: Option<Course>,
     pub(crate) others: Vec<Finding<'a>>,
+    pub(crate) explain: Option<ExplainCommand>,
 }
 
 impl JudgedRun<'_> {
@@ -108,6 +109,17 @@ impl JudgedRun<'_> {
                 .replace(&format!("not checked: {listed}"), &format!("{counted} skipped"));
         }
         self.view_under(headline)
+    }
+
+    /// A run that a broken invariant has stopped is explained by that invariant, and not by `online`.
+    fn explain_command(&self, leading: Option<&Finding<'_>>) -> Option<ExplainCommand> {
+        let verdict = self.run.verdict.as_ref()?;
+        let halt = self.run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
+        let check = leading.map(|finding| match halt.and_then(|halt| halt.invariant.as_deref()) {
+            Some(invariant) if finding.check == CheckName::Online.as_str() => invariant,
+            _ => finding.check,
+        });
+        ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), check)
     }
 
     fn view_under(&self, mut headline: Headline) -> VerdictView<'_> {
@@ -141,6 +153,7 @@ impl JudgedRun<'_> {
         VerdictView {
             headline,
             statements,
+            explain: self.explain_command(leading.as_ref()),
             course: leading.as_ref().and_then(|finding| Course::of(self, finding)),
             leading,
             others,

@@ -6,6 +6,7 @@ use record::{
     CellRow, Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
 };
 
+use super::ExplainCommand;
 use super::headline::Headline;
 
 /// The verdict with the first line of its reason, and the further lines.
@@ -116,8 +117,19 @@ pub(crate) fn facts(find: &Find, folder: &Path) -> Vec<(&'static str, String)> {
         reproduction(find).map(|text| ("scenario", text)),
         find.shrunk()
             .map(|shrunk| ("repeat", format::command(&shrunk.command))),
+        explain_find(find).map(|command| ("help", command.to_string())),
     ];
     facts.into_iter().flatten().collect()
+}
+
+pub(crate) fn explain_find(find: &Find) -> Option<ExplainCommand> {
+    ExplainCommand::new(find.standing(), true, [find.check.as_str()])
+}
+
+/// For a verdict that no find explains.
+pub(crate) fn explain(hunt: &Hunt) -> Option<ExplainCommand> {
+    let is_of_find = hunt.finds.iter().any(|find| find.standing() == hunt.outcome);
+    ExplainCommand::new(hunt.outcome, false, []).filter(|_| !is_of_find)
 }
 
 pub(crate) fn of_find(find: &Find) -> Headline {

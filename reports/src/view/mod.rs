@@ -5,6 +5,7 @@
 
 pub(crate) mod cost;
 pub(crate) mod course;
+mod explain;
 mod findings;
 mod headline;
 pub(crate) mod hunt;
@@ -23,6 +24,7 @@ use record::{
 };
 
 pub(crate) use course::Course;
+pub use explain::ExplainCommand;
 pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, beginning, is_number_in_proof, operation_text, operation_text_in,
     proof_rows,
@@ -82,16 +84,6 @@ impl<'a> Traffic<'a> {
             });
         }
         let history = run.history.as_ref()?;
-        // The final reads may be thousands, and are no part of the load. The interval in which they begin is left out too.
-        let final_reads_from = run
-            .timeline
-            .as_ref()
-            .and_then(|timeline| timeline.final_reads_from);
-        let after_load = history
-            .intervals
-            .iter()
-            .filter(|interval| final_reads_from.is_some_and(|from| interval.end > from));
-        let ok_after_load: u64 = after_load.map(|interval| interval.counts.ok).sum();
         Some(Traffic {
             counts: history.counts,
             planned: None,
@@ -104,7 +96,7 @@ impl<'a> Traffic<'a> {
             // The clock may have started long before the load.
             duration: duration_of(&history.intervals).saturating_sub(history.start),
             end: Some(duration_of(&history.intervals)),
-            ok_in_time: history.counts.ok.saturating_sub(ok_after_load),
+            ok_in_time: history.counts.ok,
         })
     }
 

@@ -20,10 +20,11 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
         let nodes = if run.manifest.as_ref().is_some_and(Manifest::is_external) {
             "The nodes went on, because the cluster is external".to_owned()
         } else {
-            format!(
-                "All nodes were frozen {} later, with their data and logs",
-                format::duration(halt.frozen.saturating_sub(halt.seen))
-            )
+            let when = match halt.frozen.saturating_sub(halt.seen) {
+                0 => "at once".to_owned(),
+                delay => format!("{} later", format::duration(delay)),
+            };
+            format!("All nodes were paused {when}, with their data and logs")
         };
         let final_reads_from = run
             .timeline

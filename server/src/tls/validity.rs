@@ -1,91 +1,28 @@
 //! When certificates expire. rustls checks that, but does not tell the time in advance.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use x509_parser::certificate::X509Certificate;
+use x509_parser::parse_x509_certificate;
 
 /// A node warns this long before its certificate expires.
 pub(super) const WARN_BEFORE: Duration = Duration::from_secs(14 * 24 * 3600);
 
-/// DER tags.
-const SEQUENCE: u8 = 0x30;
-const VERSION: u8 = 0xa0;
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-
-/// The fields of an X.509 certificate that matter here (RFC 5280, section 4.1).
-struct Fields<'a> {
-    issuer: &'a [u8],
-    not_after: SystemTime,
-    subject: &'a [u8],
-}
-
 /// The first expiry among the certificates of a chain and the authority that has signed it. All are in DER.
 pub(super) fn expiry<C: AsRef<[u8]>>(chain: &[C], authorities: &[C]) -> Option<SystemTime> {
-    let chain: Vec<Fields<'_>> = chain.iter().filter_map(|der| fields(der.as_ref())).collect();
-    let issuer = chain.last()?.issuer;
-    let authorities = authorities.iter().filter_map(|der| fields(der.as_ref()));
+    let chain = Vec::from_iter(readable(chain));
+    let issuer = chain.last()?.issuer().as_raw();
+    let not_after = |certificate: &X509Certificate<'_>| certificate.validity().not_after;
     // The list may have an authority twice, from before and after its renewal.
-    let signers = authorities.filter(|authority| authority.subject == issuer);
-    let authority = signers.map(|authority| authority.not_after).max();
-    chain.iter().map(|fields| fields.not_after).chain(authority).min()
+    let signers = readable(authorities).filter(|authority| authority.subject().as_raw() == issuer);
+    let authority = signers.map(|authority| not_after(&authority)).max();
+    let first = chain.iter().map(not_after).chain(authority).min()?;
+    Some(UNIX_EPOCH + Duration::from_secs(first.timestamp().try_into().unwrap_or(0)))
 }
 
-fn fields(mut der: &[u8]) -> Option<Fields<'_>> {
-    let mut certificate = sequence(&mut der)?;
-    let signed = &mut sequence(&mut certificate)?;
-    // The version is optional, and the serial number follows it.
-    if element(signed)?.0 == VERSION {
-        element(signed)?;
-    }
-    let _algorithm = sequence(signed)?;
-    let issuer = sequence(signed)?;
-    let validity = &mut sequence(signed)?;
-    let _not_before = element(validity)?;
-    let (tag, not_after) = element(validity)?;
-    Some(Fields {
-        issuer,
-        not_after: time(tag, not_after)?,
-        subject: sequence(signed)?,
-    })
-}
-
-fn sequence<'a>(der: &mut &'a [u8]) -> Option<&'a [u8]> {
-    element(der).and_then(|(tag, content)| (tag == SEQUENCE).then_some(content))
-}
-
-/// Takes the next element, and returns its tag and its content.
-fn element<'a>(der: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
-    let (&[tag, first], rest) = der.split_first_chunk()?;
-    let (len, rest) = match first {
-        0..=0x7f => (usize::from(first), rest),
-        0x81..=0x83 => {
-            let (digits, rest) = rest.split_at_checked(usize::from(first - 0x80))?;
-            (
-                digits.iter().fold(0, |len, digit| len << 8 | usize::from(*digit)),
-                rest,
-            )
-        }
-        _ => return None,
-    };
-    let (content, rest) = rest.split_at_checked(len)?;
-    *der = rest;
-    Some((tag, content))
-}
-
-fn time(tag: u8, content: &[u8]) -> Option<SystemTime> {
-    let century = match (tag, content.first()?) {
-        (UTC_TIME, b'0'..=b'4') => "20",
-        (UTC_TIME, _) => "19",
-        (GENERALIZED_TIME, _) => "",
-        _ => return None,
-    };
-    let mut text = century.to_owned() + std::str::from_utf8(content).ok()?;
-    if !text.is_ascii() || text.len() != "YYYYMMDDhhmmssZ".len() {
-        return None;
-    }
-    for (at, separator) in [(12, ':'), (10, ':'), (8, 'T'), (6, '-'), (4, '-')] {
-        text.insert(at, separator);
-    }
-    humantime::parse_rfc3339(&text).ok()
+fn readable<C: AsRef<[u8]>>(certificates: &[C]) -> impl Iterator<Item = X509Certificate<'_>> {
+    let parsed = certificates.iter().map(|der| parse_x509_certificate(der.as_ref()));
+    parsed.flatten().map(|(_, certificate)| certificate)
 }
 
 #[cfg(test)]

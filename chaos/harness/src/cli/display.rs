@@ -23,12 +23,11 @@ pub(super) struct DisplayArgs {
     #[arg(short, long)]
     pub(super) verbose: bool,
 
-    /// Show a live view of leaders, faults and throughput. auto: if standard error is a terminal, except with --json
-    /// and in CI; on: in CI too.
+    /// Show a live view of leaders, faults and throughput.
     #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     screen: ScreenMode,
 
-    /// Use colours; auto: on a terminal, unless NO_COLOR is set.
+    /// Use colours.
     #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     pub(super) color: ColorMode,
 }

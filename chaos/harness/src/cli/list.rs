@@ -10,6 +10,9 @@ use super::{print_stdout, usage_error};
 use crate::gallery;
 use crate::scenario::{Faults, INCLUDED, Overrides, ScenarioError};
 
+/// The scenarios to begin with, one for each of the usual kinds of faults.
+const FIRST: [&str; 5] = ["leader-kill", "leader-isolated", "leader-pauses", "slow-links", "power-loss-torn"];
+
 /// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
 /// that is in it, and the gallery needs other stores.
 pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) -> ExitCode {
@@ -39,8 +42,11 @@ pub(super) fn main(folder: Option<PathBuf>, filter: Option<&str>, json: bool) ->
         print_stdout(format!("{}\n", serde_json::Value::Array(rows)));
         return code;
     }
-    let gallery = lists_gallery.then(|| format_gallery(filter));
-    let text: String = rows.iter().map(format_scenario).chain(gallery).collect();
+    let text = if lists_gallery {
+        format_all(rows, filter)
+    } else {
+        rows.iter().map(format_scenario).collect()
+    };
     if let Some(filter) = filter.filter(|_| text.is_empty()) {
         edges::say!("no scenario has `{filter}` in its name or description");
     }
@@ -77,16 +83,20 @@ fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError>
     }))
 }
 
-fn format_gallery(filter: Option<&str>) -> String {
-    let rows = gallery::scenarios().filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
-    let rows: String = rows
-        .filter(|row| matches(row, filter))
-        .map(|row| format_scenario(&row))
-        .collect();
-    if rows.is_empty() {
-        return rows;
-    }
-    format!("\nGallery, known problems of other stores:\n\n{rows}")
+/// The scenarios to begin with, the other `rows`, and the gallery, each under a heading.
+fn format_all(rows: Vec<serde_json::Value>, filter: Option<&str>) -> String {
+    let rank = |row: &serde_json::Value| FIRST.iter().position(|name| row["name"] == *name);
+    let (mut first, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| rank(row).is_some());
+    first.sort_by_key(rank);
+    let gallery = gallery::scenarios().filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
+    let parts = [
+        ("Begin with these", first),
+        ("More scenarios", others),
+        ("Gallery, known problems of other stores", gallery.filter(|row| matches(row, filter)).collect()),
+    ];
+    let parts = parts.iter().filter(|(_, rows)| !rows.is_empty());
+    let parts = parts.map(|(heading, rows)| format!("{heading}:\n\n{}", String::from_iter(rows.iter().map(format_scenario))));
+    Vec::from_iter(parts).join("\n")
 }
 
 fn format_scenario(row: &serde_json::Value) -> String {

@@ -7,6 +7,7 @@ mod display;
 mod doctor;
 mod drill;
 mod evidence;
+mod explain;
 mod gallery;
 mod heal;
 mod hunt;
@@ -65,7 +66,8 @@ To begin:
 
 const EXIT_CODES: &str = "\
 Exit codes of run, hunt, replay and check: 0 pass, 1 safety violation, 2 usage or scenario error, 3 liveness violation, \
-4 inconclusive, 5 the tool, its environment or the start of the store failed, 130 interrupted (healed, partial report written).";
+4 inconclusive, 5 the tool, its environment or the start of the store failed, 130 interrupted (healed, partial report written). \
+`chaos explain` says what each verdict and each check means.";
 
 #[derive(Debug, Parser)]
 #[command(name = "chaos", version, about = ABOUT, after_help = EXIT_CODES)]
@@ -111,6 +113,14 @@ enum Command {
     ///
     /// This includes the file for --on, and touches no host. Exit code 2 if a run would be refused.
     Validate(validate::ValidateArgs),
+    /// Say what a check or a verdict means, and what to do about it.
+    ///
+    /// Without a name, it lists all.
+    Explain {
+        /// Checks, such as `serves_again`, or verdicts, such as `inconclusive`.
+        #[arg(value_name = "CHECK")]
+        names: Vec<String>,
+    },
     /// Repeat a recorded run, and say whether it fails in the same way.
     Replay(replay::ReplayArgs),
     /// Find the smallest scenario that reproduces the failure of a run.
@@ -269,6 +279,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::Check(arguments) => check::main(arguments),
         Command::Pack(arguments) => pack::main(&arguments),
         Command::List { folder, filter, json } => list::main(folder, filter.as_deref(), json),
+        Command::Explain { names } => explain::main(&names),
         Command::Doctor(arguments) => doctor::main(&arguments),
         Command::New(arguments) => new::main(&arguments),
         Command::Mutants(arguments) => mutants::main(&arguments),

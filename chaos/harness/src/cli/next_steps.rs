@@ -80,9 +80,7 @@ pub(super) fn describe(finished: &Finished, arguments: &RunArgs, scenario: &Scen
             .skip(skipped)
             .map(|(what, how)| format!("  {what}\n    {how}\n")),
     );
-    let deadlines = (finished.verdict().outcome == Outcome::Liveness && skipped == 0)
-        .then_some("  if the store is only slow, find the deadline to raise:\n    chaos/docs/deadlines.md\n");
-    format!("next steps\n{}{}", lines.concat(), deadlines.unwrap_or_default())
+    format!("next steps\n{}", lines.concat())
 }
 
 #[cfg(test)]

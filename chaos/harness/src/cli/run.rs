@@ -55,10 +55,7 @@ pub(super) struct RunArgs {
 
     #[command(flatten, next_help_heading = "Runs")]
     pub(super) upgrade: UpgradeArgs,
-    /// Real processes, or a simulator.
-    ///
-    /// `process` uses real processes, disks and sockets; `sim` simulates them around the same store, over 100 times
-    /// faster, and the same seed gives the same run.
+    /// Real processes, or a simulator, in which the same seed gives the same run.
     #[arg(long, value_enum, default_value_t, help_heading = "Runs")]
     pub(super) engine: Engine,
 

@@ -245,7 +245,10 @@ fn find_sources(path: &Path) -> Result<Vec<ScenarioSource>, String> {
     }
 }
 
-fn built_in() -> impl Iterator<Item = &'static Included> {
+const CHECKOUT_FOLDER: &str = "chaos/scenarios";
+
+/// All scenarios that commands know by name.
+pub(super) fn built_in() -> impl Iterator<Item = &'static Included> {
     INCLUDED.iter().chain(gallery::scenarios())
 }
 
@@ -266,6 +269,17 @@ fn checkout_file(name: &Path) -> Option<PathBuf> {
     let name = name.to_str().filter(|name| Scenario::is_valid_name(name))?;
     let file = checkout_folder()?.join(format!("{name}.yaml"));
     file.is_file().then_some(file)
+}
+
+/// The built-in scenario of this name, which may also be given as `chaos list` prints it in a checkout.
+pub(super) fn built_in_named(text: &str) -> Result<&'static Included, String> {
+    let file = text.strip_prefix(CHECKOUT_FOLDER).and_then(|file| file.strip_prefix('/'));
+    let name = file.and_then(|file| file.strip_suffix(".yaml")).unwrap_or(text);
+    built_in().find(|one| one.name == name).ok_or_else(|| {
+        let meant = nearest(name, built_in().map(|one| one.name));
+        let question = meant.map(|meant| format!("did you mean `{meant}`? "));
+        format!("no built-in scenario has this name; {}`chaos list` shows all", question.unwrap_or_default())
+    })
 }
 
 /// The error for an argument that stands for nothing.
@@ -340,7 +354,7 @@ fn label(name: &str, others: &[SelectedScenario]) -> String {
 /// The directory of the scenarios in a checkout, where somebody may be changing them. Commands use the built-in scenarios
 /// where it is absent.
 pub(super) fn checkout_folder() -> Option<PathBuf> {
-    let folder = PathBuf::from("chaos/scenarios");
+    let folder = PathBuf::from(CHECKOUT_FOLDER);
     folder.is_dir().then_some(folder)
 }
 

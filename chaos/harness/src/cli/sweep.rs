@@ -226,6 +226,8 @@ fn format_tally(
                 reports::shell_command(&command)
             );
         }
+        let help = reports::internal::ExplainCommand::new(*outcome, false, []);
+        text.extend(help.map(|command| format!("  help: {command}\n")));
     }
     Ok(text)
 }

@@ -218,7 +218,7 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, writes: &Writes) 
         }
         _ => String::new(),
     };
-    // The history has these too, and so does the summary of a simulated run.
+    // The history has these too.
     let left_out = if scenario.workload.groups.is_empty() {
         "auxiliary clients and final reads"
     } else {

@@ -23,7 +23,7 @@ use engine::{KnownKeys, auxiliary};
 use proto::metadata;
 use proto::raft::{Consistency, OpenSessionRequest, PutRequest, Stamp};
 use record::percentiles::Latencies;
-use record::{Counts, Event, Nanos, OutcomeKind};
+use record::{Counts, Event, FOLLOWER_REFUSAL, Nanos, OutcomeKind};
 use stores::call::Call;
 use stores::outcome::{Disposition, Failure, Outcome};
 use stores::raft::client::Raft;
@@ -456,9 +456,13 @@ impl Clients {
         self.processes.give_back(op.process, &outcome);
         let names_node = term.is_some() || !matches!(op.route, Route::Leader);
         let node = names_node.then(|| self.node_name(op.node));
-        let (event, is_intact) = recorded
+        let (mut event, is_intact) = recorded
             .template
             .completion_of(&outcome, (node, term), &self.workload);
+        // In a group, only an expected refusal is no part of the load.
+        if matches!(op.route, Route::Group(_)) && recorded.planned.is_none() {
+            event.error = Some(FOLLOWER_REFUSAL.to_owned());
+        }
         self.record(event, now);
         self.corrupt_values += u64::from(!is_intact);
         if let Some(reads) = self

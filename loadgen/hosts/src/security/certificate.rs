@@ -1,70 +1,43 @@
 //! The fields of an X.509 certificate (RFC 5280, section 4.1) that `rustls` does not show. It refuses version 1 and ignores the
 //! common name, and the manuals of PostgreSQL and MariaDB make certificates that depend on both.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use rustls::CertificateError;
 use rustls::pki_types::{ServerName, SignatureVerificationAlgorithm, UnixTime};
+use x509_parser::asn1_rs::{Any, FromDer, Oid};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
+use x509_parser::x509::{AlgorithmIdentifier, X509Version};
 
-const BIT_STRING: u8 = 0x03;
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-const VERSION: u8 = 0xa0;
-const EXTENSIONS: u8 = 0xa3;
-/// The object identifiers 2.5.4.3 and 2.5.29.17.
-const COMMON_NAME: &[u8] = &[0x55, 4, 3];
-const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
-
-pub(super) struct Certificate<'a> {
-    pub(super) is_version_1: bool,
-    pub(super) has_alternative_names: bool,
-    /// The public key with its algorithm, in DER.
-    pub(super) key_info: &'a [u8],
-    key_algorithm: &'a [u8],
-    key: &'a [u8],
-    issuer: &'a [u8],
-    subject: Element<'a>,
-    /// The first and the last second, as YYYYMMDDhhmmss.
-    validity: [String; 2],
-    signed: &'a [u8],
-    signature_algorithm: &'a [u8],
-    signature: &'a [u8],
-}
+pub(super) struct Certificate<'a>(X509Certificate<'a>);
 
 impl<'a> Certificate<'a> {
     pub(super) fn read(der: &'a [u8]) -> Option<Certificate<'a>> {
-        let [signed, signature_algorithm, signature] = Element::read(der)?.first()?;
-        let mut fields = signed.children().peekable();
-        let is_version_1 = fields.next_if(|field| field.tag == VERSION).is_none();
-        // After the serial number and the algorithm.
-        let issuer = fields.nth(2)?;
-        let (validity, subject, key_info) = (fields.next()?, fields.next()?, fields.next()?);
-        let extensions = fields.filter(|field| field.tag == EXTENSIONS);
-        let mut extensions = extensions.flat_map(Element::children).flat_map(Element::children);
-        let ([from, until], [key_algorithm, key]) = (validity.first()?, key_info.first()?);
-        Some(Certificate {
-            is_version_1,
-            has_alternative_names: extensions
-                .any(|extension| extension.value_of(ALTERNATIVE_NAMES).is_some()),
-            key_info: key_info.whole,
-            key_algorithm: key_algorithm.content,
-            key: key.bits()?,
-            issuer: issuer.content,
-            subject,
-            validity: [from.time()?, until.time()?],
-            signed: signed.whole,
-            signature_algorithm: signature_algorithm.content,
-            signature: signature.bits()?,
-        })
+        let (_, certificate) = X509Certificate::from_der(der).ok()?;
+        Some(Certificate(certificate))
+    }
+
+    pub(super) fn is_version_1(&self) -> bool {
+        self.0.version() == X509Version::V1
+    }
+
+    pub(super) fn has_alternative_names(&self) -> bool {
+        let mut extensions = self.0.iter_extensions();
+        extensions.any(|extension| extension.oid == OID_X509_EXT_SUBJECT_ALT_NAME)
+    }
+
+    /// The public key with its algorithm, in DER.
+    pub(super) fn key_info(&self) -> &'a [u8] {
+        self.0.tbs_certificate.subject_pki.raw
     }
 
     pub(super) fn check_time(&self, now: UnixTime) -> Result<(), CertificateError> {
-        let now = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(now.as_secs()));
-        let now: String = now.to_string().chars().filter(char::is_ascii_digit).collect();
-        match &self.validity {
-            [from, _] if now < *from => Err(CertificateError::NotValidYet),
-            [_, until] if now > *until => Err(CertificateError::Expired),
-            _ => Ok(()),
+        let (now, validity) = (i64::try_from(now.as_secs()).unwrap_or(i64::MAX), self.0.validity());
+        if now < validity.not_before.timestamp() {
+            Err(CertificateError::NotValidYet)
+        } else if now > validity.not_after.timestamp() {
+            Err(CertificateError::Expired)
+        } else {
+            Ok(())
         }
     }
 
@@ -75,15 +48,14 @@ impl<'a> Certificate<'a> {
             (ServerName::DnsName(_), Some((_, domain))) => format!("*.{domain}"),
             _ => wanted.to_string(),
         };
-        let attributes = self.subject.children().flat_map(Element::children);
-        let mut names = attributes.filter_map(|attribute| attribute.value_of(COMMON_NAME));
+        let mut names = self.0.subject().iter_common_name().map(|name| name.as_slice());
         names.any(|name| {
             name.eq_ignore_ascii_case(wanted.as_bytes()) || name.eq_ignore_ascii_case(wildcard.as_bytes())
         })
     }
 
     pub(super) fn is_self_issued(&self) -> bool {
-        self.issuer == self.subject.content
+        self.0.issuer().as_raw() == self.0.subject().as_raw()
     }
 
     pub(super) fn has_issued(
@@ -91,10 +63,11 @@ impl<'a> Certificate<'a> {
         other: &Certificate<'_>,
         algorithms: &[&dyn SignatureVerificationAlgorithm],
     ) -> bool {
-        self.subject.content == other.issuer
+        let other = &other.0;
+        self.0.subject().as_raw() == other.issuer().as_raw()
             && algorithms.iter().any(|algorithm| {
-                *algorithm.signature_alg_id() == *other.signature_algorithm
-                    && self.has_signed(other.signed, other.signature, *algorithm)
+                is_algorithm(&other.signature_algorithm, &algorithm.signature_alg_id())
+                    && self.has_signed(other.tbs_certificate.as_ref(), &other.signature_value.data, *algorithm)
             })
     }
 
@@ -104,73 +77,19 @@ impl<'a> Certificate<'a> {
         signature: &[u8],
         algorithm: &dyn SignatureVerificationAlgorithm,
     ) -> bool {
-        *algorithm.public_key_alg_id() == *self.key_algorithm
-            && algorithm.verify_signature(self.key, message, signature).is_ok()
+        let key = self.0.public_key();
+        is_algorithm(&key.algorithm, &algorithm.public_key_alg_id())
+            && algorithm.verify_signature(&key.subject_public_key.data, message, signature).is_ok()
     }
 }
 
-/// A value in DER.
-#[derive(Clone, Copy)]
-struct Element<'a> {
-    tag: u8,
-    content: &'a [u8],
-    /// The encoded element, with tag and length.
-    whole: &'a [u8],
-}
-
-impl<'a> Element<'a> {
-    /// Reads the first element of `der`.
-    fn read(der: &'a [u8]) -> Option<Element<'a>> {
-        let (start, length) = match *der.get(1)? {
-            short @ ..=0x7f => (2, usize::from(short)),
-            long @ 0x81..=0x83 => {
-                let digits = der.get(2..2 + usize::from(long & 0x7f))?;
-                let length = digits
-                    .iter()
-                    .fold(0, |sum, digit| (sum << 8) | usize::from(*digit));
-                (2 + digits.len(), length)
-            }
-            _ => return None,
-        };
-        let whole = der.get(..start + length)?;
-        Some(Element {
-            tag: whole[0],
-            content: &whole[start..],
-            whole,
-        })
+/// Whether a certificate names the algorithm that `rustls` knows by this encoding: an object identifier, and its parameters if it has any.
+fn is_algorithm(named: &AlgorithmIdentifier<'_>, encoded: &[u8]) -> bool {
+    fn content<'a>(parameters: &'a Any<'_>) -> (u32, &'a [u8]) {
+        (parameters.tag().0, parameters.data)
     }
-
-    fn children(self) -> impl Iterator<Item = Element<'a>> {
-        let mut rest = self.content;
-        std::iter::from_fn(move || {
-            let child = Element::read(rest)?;
-            rest = &rest[child.whole.len()..];
-            Some(child)
-        })
-    }
-
-    /// The first `N` children of the element.
-    fn first<const N: usize>(self) -> Option<[Element<'a>; N]> {
-        Vec::from_iter(self.children().take(N)).try_into().ok()
-    }
-
-    /// The contents of the second element of a sequence, if the first is this object identifier.
-    fn value_of(self, identifier: &[u8]) -> Option<&'a [u8]> {
-        let [name, value] = self.first()?;
-        (name.content == identifier).then_some(value.content)
-    }
-
-    fn bits(self) -> Option<&'a [u8]> {
-        self.content.strip_prefix(&[0]).filter(|_| self.tag == BIT_STRING)
-    }
-
-    fn time(self) -> Option<String> {
-        let digits = std::str::from_utf8(self.content).ok()?.strip_suffix('Z')?;
-        match (self.tag, digits.len()) {
-            (UTC_TIME, 12) if digits < "50" => Some(format!("20{digits}")),
-            (UTC_TIME, 12) => Some(format!("19{digits}")),
-            (GENERALIZED_TIME, 14) => Some(digits.to_owned()),
-            _ => None,
-        }
-    }
+    Oid::from_der(encoded).is_ok_and(|(rest, identifier)| {
+        let parameters = Any::from_der(rest).ok().map(|(_, parameters)| parameters);
+        named.algorithm == identifier && named.parameters().map(content) == parameters.as_ref().map(content)
+    })
 }

@@ -90,7 +90,7 @@ impl Verifier {
         if self.own.iter().any(|own| **own == **der) {
             return Ok(shown.check_time(now)?);
         }
-        if shown.is_version_1 {
+        if shown.is_version_1() {
             let mut own = self.own.iter().filter_map(|own| Certificate::read(own));
             let issuer = own.find(|own| own.has_issued(shown, self.algorithms.all));
             issuer.ok_or(CertificateError::UnknownIssuer)?.check_time(now)?;
@@ -113,7 +113,7 @@ impl Verifier {
         shown: &Certificate<'_>,
         name: &ServerName<'_>,
     ) -> Result<(), Error> {
-        if shown.has_alternative_names || self.own.is_empty() {
+        if shown.has_alternative_names() || self.own.is_empty() {
             verify_server_name(&ParsedCertificate::try_from(der)?, name)
         } else if shown.has_common_name(name) {
             Ok(())
@@ -148,7 +148,7 @@ impl ServerCertVerifier for Verifier {
         der: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let Some(shown) = Certificate::read(der).filter(|shown| shown.is_version_1) else {
+        let Some(shown) = Certificate::read(der).filter(|shown| shown.is_version_1()) else {
             return crypto::verify_tls12_signature(message, der, signed, &self.algorithms);
         };
         let schemes = self.algorithms.mapping.iter();
@@ -167,9 +167,9 @@ impl ServerCertVerifier for Verifier {
         der: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        match Certificate::read(der).filter(|shown| shown.is_version_1) {
+        match Certificate::read(der).filter(|shown| shown.is_version_1()) {
             Some(shown) => {
-                let key = shown.key_info.into();
+                let key = shown.key_info().into();
                 crypto::verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
             }
             None => crypto::verify_tls13_signature(message, der, signed, &self.algorithms),

@@ -1,6 +1,7 @@
 //! Load statistics computed from a history, for a run without `load.json`.
 //!
-//! Every operation is counted once, by its outcome. Percentiles are exact, and absent if the sample is too small. A
+//! Every operation of the load is counted once, by its outcome. As in `load.json`, auxiliary clients, the final reads and the expected
+//! refusals of followers are left out. Percentiles are exact, and absent if the sample is too small. A
 //! history has no planned start times, so there are no response times and no count of operations that were never sent.
 
 use std::collections::{BTreeMap, HashMap};
@@ -8,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::{Counts, Interval, Operation, OperationLoad, Percentiles, RecordError};
 use super::{HistoryReader, TornLine};
 use crate::statistics::supported_rank;
-use crate::{ErrorCounts, Event, EventKind, Function, MISMATCH, Nanos, Timeline};
+use crate::{ErrorCounts, Event, EventKind, FIRST_AUXILIARY_PROCESS, FOLLOWER_REFUSAL, Function, MISMATCH, Nanos, Timeline};
 
 /// Length of an interval, unless that gives more than [`INTERVALS_MAX`].
 const INTERVAL: Nanos = 1_000_000_000;
@@ -58,7 +59,7 @@ impl HistoryDigest {
         mut reader: HistoryReader,
         timeline: Option<&Timeline>,
     ) -> Result<HistoryDigest, RecordError> {
-        let mut collector = Collector::default();
+        let mut collector = Collector::new(timeline);
         let mut damaged = None;
         for event in reader.by_ref() {
             match event {
@@ -72,7 +73,7 @@ impl HistoryDigest {
         Ok(HistoryDigest {
             torn: reader.torn(),
             damaged,
-            ..collector.finish(timeline)
+            ..collector.finish()
         })
     }
 }
@@ -83,15 +84,16 @@ impl FromIterator<Event> for HistoryDigest {
     }
 }
 
-/// The digest of a run's events. The timeline says when the load has ended: the final reads are no write gap.
+/// The digest of a run's events. The timeline says when the final reads have begun.
 pub fn history_digest(events: impl IntoIterator<Item = Event>, timeline: Option<&Timeline>) -> HistoryDigest {
-    let mut collector = Collector::default();
+    let mut collector = Collector::new(timeline);
     events.into_iter().for_each(|event| collector.event(event));
-    collector.finish(timeline)
+    collector.finish()
 }
 
 #[derive(Default)]
 struct Collector {
+    final_reads_from: Option<Nanos>,
     events: u64,
     end: Nanos,
     open: HashMap<u64, (Function, Nanos)>,
@@ -100,9 +102,27 @@ struct Collector {
 }
 
 impl Collector {
+    fn new(timeline: Option<&Timeline>) -> Collector {
+        Collector {
+            final_reads_from: timeline.and_then(|timeline| timeline.final_reads_from),
+            ..Collector::default()
+        }
+    }
+
+    fn is_of_load(&self, event: &Event) -> bool {
+        let start = match self.open.get(&event.process) {
+            Some((_, start)) if event.kind != EventKind::Invoke => *start,
+            _ => event.time,
+        };
+        event.process < FIRST_AUXILIARY_PROCESS && self.final_reads_from.is_none_or(|from| start < from)
+    }
+
     fn event(&mut self, event: Event) {
         self.events += 1;
         self.end = self.end.max(event.time);
+        if !self.is_of_load(&event) {
+            return;
+        }
         if event.kind == EventKind::Invoke {
             // A new invocation without a completion leaves the previous operation unknown.
             if let Some((function, start)) = self.open.insert(event.process, (event.f, event.time)) {
@@ -122,6 +142,7 @@ impl Collector {
         // A mismatch is a successful response, as everywhere else.
         let kind = match (event.kind, event.error.as_deref()) {
             (EventKind::Fail, Some(MISMATCH)) => EventKind::Ok,
+            (EventKind::Fail, Some(FOLLOWER_REFUSAL)) => return,
             (kind, _) => kind,
         };
         if kind != EventKind::Ok {
@@ -137,7 +158,7 @@ impl Collector {
         });
     }
 
-    fn finish(mut self, timeline: Option<&Timeline>) -> HistoryDigest {
+    fn finish(mut self) -> HistoryDigest {
         let end = self.end;
         let open = std::mem::take(&mut self.open);
         self.completed
@@ -167,7 +188,6 @@ impl Collector {
             }
         }
         let start = self.completed.iter().map(|e| e.start).min().unwrap_or(0);
-        let final_reads_from = timeline.and_then(|timeline| timeline.final_reads_from);
         HistoryDigest {
             events: self.events,
             start,
@@ -181,7 +201,7 @@ impl Collector {
             longest_write_gap: longest_write_gap(
                 &self.completed,
                 start,
-                final_reads_from.map_or(end, |from| from.min(end)),
+                self.final_reads_from.map_or(end, |from| from.min(end)),
             ),
             torn: None,
             damaged: None,

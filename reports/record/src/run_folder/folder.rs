@@ -231,7 +231,7 @@ impl RunFolder {
         self.write_json(TIMELINE_FILE, &document)
     }
 
-    /// What each fault in `timeline.json` has cost; empty in a run of a release before 0.3.0.
+    /// What each fault in `timeline.json` has cost; empty in a run of a release before 1.0.0.
     #[doc(hidden)]
     pub fn read_costs(&self) -> Result<Vec<FaultCost>, RecordError> {
         #[derive(Deserialize)]

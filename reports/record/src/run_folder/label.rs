@@ -12,7 +12,7 @@ const USUAL_NODES: u64 = 3;
 /// A store, its version, and its settings that are not its maker's defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Label {
-    /// `redis 7.0.15`, or `raft 0.3.0, simulated`.
+    /// `redis 7.0.15`, or `raft 1.0.0, simulated`.
     pub store: String,
     /// `appendonly=yes`: those of the user, those of the store file, and an unusual number of nodes.
     pub settings: Vec<String>,
@@ -82,7 +82,7 @@ impl fmt::Display for Label {
 }
 
 impl Promises {
-    /// `None` for a load, and for a run of a release before 0.3.0.
+    /// `None` for a load, and for a run of a release before 1.0.0.
     pub fn of(manifest: &Manifest) -> Option<Promises> {
         Promises::deserialize(manifest.configuration["cluster"]["store"].get("promises")?).ok()
     }

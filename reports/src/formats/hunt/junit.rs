@@ -38,14 +38,16 @@ pub(crate) fn junit(hunt: &Hunt, folder: &Path) -> Result<String, NotWritten> {
 }
 
 fn verdict(hunt: &Hunt) -> TestCase {
+    let help = view::explain(hunt).map(|command| format!("\nhelp: {command}"));
+    let help = help.unwrap_or_default();
     let status = match &hunt.error {
         Some(error) => non_success(
             Outcome::Error,
             "error",
             error.lines().next().unwrap_or_default(),
-            error,
+            &format!("{error}{help}"),
         ),
-        None => status(hunt.outcome, &view::headline(hunt).0, &hunt.reason),
+        None => status(hunt.outcome, &view::headline(hunt).0, &format!("{}{help}", hunt.reason)),
     };
     let mut case = case("hunt", "verdict", status);
     case.set_time(Duration::from_nanos(hunt.duration));

@@ -63,6 +63,7 @@ fn numbers(hunt: &Hunt, folder: &Path) -> Vec<(&'static str, String)> {
             .map(|(one, why)| ("not possible", format!("{} ({why})", one.about))),
     );
     rows.push(("page", folder.join(HUNT_PAGE).display().to_string()));
+    rows.extend(view::explain(hunt).map(|command| ("help", command.to_string())));
     rows
 }
 

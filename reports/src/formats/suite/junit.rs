@@ -10,7 +10,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use record::{Outcome, Suite, SuiteRun, format};
 
-use super::{reason, word};
+use super::{explain, reason, word};
 
 /// The XML could not be written.
 #[derive(Debug, thiserror::Error)]
@@ -88,7 +88,8 @@ fn status(run: &SuiteRun) -> TestCaseStatus {
         .iter()
         .map(|finding| format!("{}: {}", finding.check, finding.detail))
         .filter(|finding| *finding != run.reason);
-    let lines: Vec<String> = [run.reason.clone()].into_iter().chain(findings).collect();
+    let help = explain(run).map(|command| format!("help: {command}"));
+    let lines: Vec<String> = [run.reason.clone()].into_iter().chain(findings).chain(help).collect();
     status.set_description(lines.join("\n"));
     status
 }

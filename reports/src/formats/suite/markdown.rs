@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use record::{Suite, SuiteRun, format};
 
-use super::{headline, listed, not_passed, passed, reason, word};
+use super::{explain, headline, listed, not_passed, passed, reason, word};
+use crate::view::ExplainCommand;
 
 /// Maximum number of listed runs that did not pass.
 const RUNS_MAX: usize = 50;
@@ -71,8 +72,14 @@ fn details(run: &SuiteRun) -> String {
         let entry: String = entry.chars().take(DETAIL_MAX).collect();
         text += &format!("- {}\n", escaped(&entry));
     }
+    text.extend(explain(run).as_ref().map(explain_item));
     // An indented code block cannot be closed by its content.
     text + &format!("\n    {}\n\n", one_line(&format::command(&run.command)))
+}
+
+/// The command as an item of a list.
+pub(in crate::formats) fn explain_item(command: &ExplainCommand) -> String {
+    format!("- **help:** `{command}`\n")
 }
 
 /// Escapes Markdown.

@@ -11,12 +11,12 @@ pub use junit::junit_with_stores;
 pub(super) use junit::xml;
 pub use junit::{NotWritten, junit};
 pub use markdown::{SUMMARY_BYTES_MAX, markdown, markdown_within};
-pub(super) use markdown::{escaped, one_line};
+pub(super) use markdown::{escaped, explain_item, one_line};
 pub use table::{COLUMNS_MAX, faults, table};
 
 use record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun, format};
 
-use crate::view::{ALLOWED_ANOMALY, Shortened};
+use crate::view::{ALLOWED_ANOMALY, ExplainCommand, Shortened};
 
 /// Titles of the recovery columns, in the order of [`cells`].
 const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "shortfall"];
@@ -131,6 +131,11 @@ fn word(run: &SuiteRun) -> String {
 /// The reason of a run in one short line.
 fn reason(run: &SuiteRun) -> String {
     Shortened::of_reason(&run.reason).headline
+}
+
+fn explain(run: &SuiteRun) -> Option<ExplainCommand> {
+    let checks = run.findings.iter().map(|finding| finding.check.as_str());
+    ExplainCommand::new(run.outcome, run.is_allowed_anomaly(), checks)
 }
 
 /// `1 violation`, `3 errors`, `2 inconclusive`.

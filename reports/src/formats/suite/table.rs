@@ -2,7 +2,7 @@
 
 use record::{Recoveries, ScenarioRuns, Suite, SuiteRun, format};
 
-use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
+use super::{LEGEND, MEASURES, cells, explain, headline, listed, not_passed, passed, reason, word};
 
 /// Maximum width of the table. Scenario names are truncated to fit.
 pub const COLUMNS_MAX: usize = 80;
@@ -38,6 +38,8 @@ pub fn table(suite: &Suite) -> String {
     if not_passed.len() > RUNS_MAX {
         text += &format!("… {} more in suite.json\n", not_passed.len() - RUNS_MAX);
     }
+    let worst = not_passed.iter().rev().max_by_key(|run| run.outcome);
+    text.extend(worst.and_then(|run| explain(run)).map(|command| format!("help: {command}\n")));
     text
 }
 

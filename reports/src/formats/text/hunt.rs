@@ -62,6 +62,9 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
     }
     coverage(hunt, &mut fact);
     fact("page:", folder.join(HUNT_PAGE).display().to_string());
+    if let Some(command) = view::explain(hunt) {
+        fact("help:", command.to_string());
+    }
     if let Some(command) = view::resume_command(hunt, folder) {
         fact("resume:", command);
     }
@@ -162,10 +165,12 @@ VIOLATION  1 find in 3 runs
      run:      out/runs/2/report.html
      scenario: 1 episode with 2 steps; it failed in 4 of 5 runs
      repeat:   chaos run 'a hunt/finds/1/scenario.yaml'
+     help:     chaos explain linearizable
 
   2. allowed anomaly: lost_writes; in 1 run, after 41.0 s
      1 of 8 acknowledged writes lost
      run:      out/runs/1/report.html
+     help:     chaos explain allowed-anomaly
 
   runs:          1 pass, 2 violation; 40 episodes; T = 210 ms to 1.40 s
   situations:    1 of 2 reached

@@ -138,6 +138,7 @@ impl JudgedRun<'_> {
                 .take(FACTS_MAX)
                 .map(Line::from),
         );
+        lines.extend(verdict::explain_line(&verdict_view));
         color.joined(&limited_summary(self, lines, &limits))
     }
 

@@ -46,7 +46,14 @@ pub(super) fn lines(verdict_view: &VerdictView<'_>) -> Vec<Line> {
     super::limited(&mut lines, others, OTHERS_MAX, "finding", |finding| {
         super::status_line(finding.status, &finding.listed())
     });
+    lines.extend(explain_line(verdict_view));
     lines
+}
+
+/// The command that explains the verdict, unless that is a pass.
+pub(super) fn explain_line(verdict_view: &VerdictView<'_>) -> Option<Line> {
+    let command = verdict_view.explain.as_ref()?;
+    Some(Line::faint("help:", &format!("   {command}")))
 }
 
 /// A line of a finding, after its label, or below the previous line without one. The texts of a finding begin in one column.

@@ -22,7 +22,7 @@ use record::{
     RecordError, RunFolder, Verdict,
 };
 use reports::cli::run_path;
-use reports::internal::{is_archive, open_run, render_check};
+use reports::internal::{ExplainCommand, is_archive, open_run, render_check};
 use reports::with_causes;
 
 use super::evidence::EvidenceArgs;
@@ -282,7 +282,7 @@ fn check_operations(
     print_stdout(if arguments.json {
         json(&judgement)
     } else {
-        format_verdict(&judgement.verdict) + &times(history.operations().len(), read, started)
+        format_verdict(&judgement.verdict) + &help_line(&judgement.verdict) + &times(history.operations().len(), read, started)
     });
     let is_exported = arguments
         .export
@@ -452,6 +452,11 @@ fn format_verdict(verdict: &Verdict) -> String {
         }
     }
     text
+}
+
+/// The command that explains the verdict of a history; empty for a pass.
+fn help_line(verdict: &Verdict) -> String {
+    ExplainCommand::of(verdict).map_or_else(String::new, |command| format!("help: {command}\n"))
 }
 
 /// An operation of a witness, as JSON lines from the history.

@@ -11,7 +11,7 @@ use record::{Anomaly, CheckStatus, Verdict};
 use reports::internal::{proof_lines, render_check};
 
 use super::super::{print_stdout, usage_error};
-use super::{CheckArgs, exit_code, format_verdict, truncated, write_report};
+use super::{CheckArgs, exit_code, format_verdict, help_line, truncated, write_report};
 
 /// The refusal of `--isolation` for operations on single keys.
 pub(super) const NO_TRANSACTIONS: &str =
@@ -73,5 +73,5 @@ pub(super) fn check_file(
 fn text(verdict: &Verdict, anomalies: &[Anomaly]) -> String {
     let proof = anomalies.iter().filter_map(|anomaly| anomaly.proofs.first());
     let lines = proof.flat_map(proof_lines).map(|line| format!("  {line}\n"));
-    format_verdict(verdict) + &lines.collect::<String>()
+    format_verdict(verdict) + &lines.collect::<String>() + &help_line(verdict)
 }

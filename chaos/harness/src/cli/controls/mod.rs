@@ -30,14 +30,16 @@ use crate::verdict::Judgement;
 
 const EXAMPLES: &str = "\
 Examples:
-  # all cells, with what the table expects
+  # the controls of your own store
+  chaos controls --table my-controls.yaml
+
+In a checkout of Whitewater, which has the default table:
+  # all controls, with what the table expects
   chaos controls --list
   # as many as start in ten minutes; the same command goes on from there
   chaos controls --target etcd --budget 10m
   # what this build says about the kept records
-  chaos controls --rejudge
-  # those of your own store
-  chaos controls --table my-controls.yaml";
+  chaos controls --rejudge";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]

@@ -77,7 +77,7 @@ impl Tally {
         let Some(record) = places.find(|path| path.is_file() || path.join(FACTS_FILE).is_file()) else {
             self.without_record += 1;
             let why = format!(
-                "run {} is from before version 0.3.0, or its record was removed",
+                "run {} is from before version 1.0.0, or its record was removed",
                 run.number
             );
             print_stdout(format!("no record {}", line(cell, why)));

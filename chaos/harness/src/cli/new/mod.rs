@@ -11,8 +11,9 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use edges::say;
 
+use super::selection::built_in_named;
 use super::{EXIT_FAILED, usage_error};
-use crate::scenario::{INCLUDED, Included, ON_REQUEST, Scenario};
+use crate::scenario::{Included, Scenario};
 use store::{ClientKind, Draft};
 
 #[derive(Debug, Args)]
@@ -21,10 +22,10 @@ pub(super) struct NewArgs {
     #[arg(value_parser = parse_name, required_unless_present_any = ["store", "store_from", "client"], conflicts_with_all = STORE_OPTIONS)]
     name: Option<String>,
 
-    /// Built-in scenario to start from.
-    #[arg(long, value_name = "SCENARIO", default_value = "leader-kill", value_parser = built_in_names())]
+    /// Built-in scenario to start from: any that `chaos list` shows.
+    #[arg(long, value_name = "SCENARIO", default_value = "leader-kill", value_parser = built_in_named)]
     #[arg(conflicts_with_all = STORE_OPTIONS)]
-    from: String,
+    from: &'static Included,
 
     /// Write a store file instead, NAME.yaml, with comments.
     #[arg(long, value_name = "NAME", value_parser = parse_name, help_heading = "Store file")]
@@ -51,19 +52,14 @@ fn parse_name(text: &str) -> Result<String, String> {
     }
 }
 
-fn built_in_names() -> PossibleValuesParser {
-    PossibleValuesParser::new(INCLUDED.iter().chain(ON_REQUEST).map(|one| one.name))
-}
-
 pub(super) fn main(arguments: &NewArgs) -> ExitCode {
     let command = |verb: &str, file: &str| {
         reports::shell_command(&[super::program(), verb.to_owned(), file.to_owned()])
     };
     let Draft { files, build } = match (&arguments.name, &arguments.store, &arguments.store_from) {
         (Some(name), ..) => {
-            let (from, file) = (&arguments.from, format!("{name}.yaml"));
-            let original = INCLUDED.iter().chain(ON_REQUEST).find(|one| one.name == from);
-            let original = original.expect("the command line takes only these names");
+            let (original, file) = (arguments.from, format!("{name}.yaml"));
+            let from = original.name;
             let run = command("run", &file);
             let done = format!("wrote {file}, a copy of the built-in scenario {from}\nrun it with: {run}\n");
             return write_all(&[(file, renamed(original, name))], &done);
@@ -133,7 +129,7 @@ mod tests {
 
     #[test]
     fn only_the_name_changes() {
-        for original in INCLUDED.iter().chain(ON_REQUEST) {
+        for original in crate::cli::selection::built_in() {
             for name in ["my-first", "007", "null"] {
                 let text = renamed(original, name);
                 let mut expected = original.load(None).unwrap();

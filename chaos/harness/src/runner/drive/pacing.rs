@@ -17,8 +17,6 @@ use crate::verdict::{CONVERGE_TIMEOUT, Deadlines, has_enough_observations};
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
-/// If the last fault ends less than this before the end of the load, the load does not wait for a recovery.
-const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// The pacer for a cluster that has taken `start` until its first write; absent if the load has nothing to wait for.
 pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
@@ -73,7 +71,7 @@ fn has_writes(scenario: &Scenario) -> bool {
 /// Whether the load is planned to go on after the last fault.
 fn awaits_recovery(scenario: &Scenario, plan: &[PlannedFault]) -> bool {
     let last = plan.iter().map(PlannedFault::end).max();
-    last.is_some_and(|last| last + RECOVERY_TIME_MIN <= scenario.duration.0)
+    last.is_some_and(|last| last + Scenario::RECOVERY_TIME_MIN <= scenario.duration.0)
 }
 
 /// The deadline, if the scenario gives a fixed one.

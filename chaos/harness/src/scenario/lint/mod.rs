@@ -13,6 +13,8 @@ mod overlaps;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use edges::secrets::{MASK, mask_setting};
 
 use super::{Faults, PlannedFault, Problem, Refusal, Scenario, Severity, Span, Spanned, admit};
@@ -264,7 +266,12 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
     }
 }
 
-/// Warns if the run ends before the recovery deadline, because the deadline can then be met but not missed.
+impl Scenario {
+    /// If the last fault ends less than this before the end of the load, the load does not wait for a recovery.
+    pub(crate) const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
+}
+
+/// Warns if the load will not wait for a recovery from the last fault, because the deadline can then be met but not missed.
 fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     // A paced load goes on until the deadline.
     let deadline = scenario.checks.recovers_within.without_sentinel().deadline();
@@ -275,7 +282,7 @@ fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mu
         return;
     };
     let remaining = scenario.duration.0.saturating_sub(last.end());
-    if remaining < deadline {
+    if remaining < deadline.min(Scenario::RECOVERY_TIME_MIN) {
         let message = format!(
             "the run ends {} after the last fault, and recovery may take {}",
             Span(remaining),
@@ -283,7 +290,7 @@ fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mu
         );
         problems.push(
             Problem::warning(scenario.duration.location(), message)
-                .note("if the store does not recover, the run is inconclusive; make the run longer or the deadline shorter"),
+                .note("if the store does not recover, the run is inconclusive; make the run longer"),
         );
     }
 }

@@ -16,7 +16,7 @@ pub struct HuntCounts {
     /// The number of acknowledged operations in the runs that `outcomes` counts.
     pub acknowledged: u64,
     /// The number of faults with evidence of their effect, in the runs that reached a verdict about the store. Absent if a release before
-    /// 0.3.0 has made some of the runs.
+    /// 1.0.0 has made some of the runs.
     #[serde(default)]
     pub proven_faults: Option<u64>,
     /// The number of inconclusive runs that missed a deadline beside other clusters, and not alone.

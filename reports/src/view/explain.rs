@@ -1,0 +1,88 @@
+//! The command that explains a verdict. Every output of a verdict that is no pass shows it.
+
+use std::fmt;
+
+use record::{Check, CheckName, CheckStatus, Outcome, Verdict};
+
+/// Maximum number of checks in the command. Later ones usually follow from the first.
+const CHECKS_MAX: usize = 3;
+
+/// `chaos explain`, with the names of checks or of a verdict.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExplainCommand(Vec<&'static str>);
+
+impl ExplainCommand {
+    /// For a verdict that these checks have decided. Names that this version does not know are left out. `None` for a pass.
+    pub fn new<'a>(
+        outcome: Outcome,
+        is_allowed_anomaly: bool,
+        checks: impl IntoIterator<Item = &'a str>,
+    ) -> Option<ExplainCommand> {
+        let (verdict, is_of_checks) = match outcome {
+            Outcome::Pass if !is_allowed_anomaly => return None,
+            Outcome::Pass => ("allowed-anomaly", false),
+            Outcome::Violation => ("violation", true),
+            Outcome::Liveness => ("liveness-violation", true),
+            Outcome::Inconclusive => ("inconclusive", true),
+            Outcome::Error => ("error", false),
+            Outcome::Interrupted => ("interrupted", false),
+        };
+        let known = checks.into_iter().filter_map(CheckName::parse).filter(|_| is_of_checks);
+        let mut topics = Vec::from_iter(known.take(CHECKS_MAX).map(CheckName::as_str));
+        // The section of a check says what its failure means, which is not what an inconclusive one has found.
+        if topics.is_empty() || outcome == Outcome::Inconclusive {
+            topics.insert(0, verdict);
+        }
+        Some(ExplainCommand(topics))
+    }
+
+    /// For one check; `None` if it has passed or was skipped.
+    pub(crate) fn of_check(check: &Check) -> Option<ExplainCommand> {
+        let is_allowed_anomaly = check.status == CheckStatus::NotPromised;
+        ExplainCommand::new(outcome_of(check), is_allowed_anomaly, [check.name.as_str()])
+    }
+
+    /// For a verdict, by the first check that has its outcome.
+    pub fn of(verdict: &Verdict) -> Option<ExplainCommand> {
+        let first = verdict.checks.iter().find(|check| outcome_of(check) == verdict.outcome);
+        let name = first.map(|check| check.name.as_str());
+        ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), name)
+    }
+}
+
+fn outcome_of(check: &Check) -> Outcome {
+    match check.status {
+        CheckStatus::Violation => Outcome::Violation,
+        CheckStatus::Liveness => Outcome::Liveness,
+        CheckStatus::Inconclusive => Outcome::Inconclusive,
+        CheckStatus::Pass | CheckStatus::Skipped | CheckStatus::NotPromised => Outcome::Pass,
+    }
+}
+
+impl fmt::Display for ExplainCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "chaos explain {}", self.0.join(" "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_pass_has_no_command_and_no_name_from_a_file_gets_into_one() {
+        for (outcome, is_allowed, checks, expected) in [
+            (Outcome::Pass, false, &[][..], None),
+            (Outcome::Pass, true, &["lost_writes"], Some("allowed-anomaly")),
+            (Outcome::Violation, false, &["; reboot", "scans"], Some("scans")),
+            (Outcome::Violation, false, &["of_a_later_version"], Some("violation")),
+            (Outcome::Liveness, false, &[], Some("liveness-violation")),
+            (Outcome::Inconclusive, false, &["traffic"], Some("inconclusive traffic")),
+            (Outcome::Error, false, &["traffic"], Some("error")),
+        ] {
+            let command = ExplainCommand::new(outcome, is_allowed, checks.iter().copied());
+            let expected = expected.map(|topics| format!("chaos explain {topics}"));
+            assert_eq!(command.map(|command| command.to_string()), expected);
+        }
+    }
+}
