@@ -8,7 +8,7 @@
 //! re-exported here; the others have a frozen copy or a wrapper.
 //!
 //! Every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this documentation;
-//! the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
+//! the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 #![allow(deprecated, reason = "earlier items are made of each other")]
 

@@ -1,10 +1,11 @@
 //! Built-in scenarios, in directories without any scenario file.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use crate::runs::{Scratch, chaos, text};
+use crate::runs::{Scratch, chaos, printed, text};
 use reports::record::RunFolder;
 use serde_json::Value;
 
@@ -157,4 +158,26 @@ fn a_new_scenario_begins_as_a_copy_and_replaces_no_file() {
     }
     assert_eq!(fs::read_to_string(&file).unwrap(), written);
     assert!(!scratch.folder.path().join("my-second.yaml").exists());
+}
+
+#[test]
+fn the_list_begins_with_five_to_start_with_and_each_of_its_names_can_be_copied() {
+    let scratch = Scratch::new();
+    let checkout = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let mut all = BTreeSet::new();
+    for directory in [scratch.folder.path(), checkout.as_ref()] {
+        let output = chaos(&["list"]).current_dir(directory).output();
+        let list = printed(&output.unwrap(), 0);
+        let rows = list.lines().filter(|line| line.starts_with(char::is_lowercase));
+        let names = Vec::from_iter(rows.map(|row| row.split(' ').next().unwrap().to_owned()));
+        assert!(
+            names.len() > 90 && names[0].contains("leader-kill") && names[4].contains("power-loss-torn"),
+            "{list}"
+        );
+        all.extend(names);
+    }
+    for (number, name) in all.iter().enumerate() {
+        let mut new = chaos(&["new", &format!("copy-{number}"), "--from", name]);
+        printed(&new.current_dir(&scratch.folder).output().unwrap(), 0);
+    }
 }

@@ -10,6 +10,7 @@ mod commands;
 mod controls;
 mod everyday_mistakes;
 mod exit_codes;
+mod explain;
 mod facade;
 mod first_hour;
 mod hunt;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use flate2::read::GzDecoder;
 use serde::{Deserialize, Serialize};
@@ -91,17 +92,17 @@ fn the_records_are_small() {
 }
 
 /// A record as a run folder, which a test may alter.
-struct Unpacked(Scratch);
+pub(crate) struct Unpacked(Scratch);
 
 impl Unpacked {
-    fn of(name: &str) -> Unpacked {
+    pub(crate) fn of(name: &str) -> Unpacked {
         let (scratch, file) = (Scratch::new(), File::open(format!("{RECORDS}/{name}.tar.gz")));
         let mut archive = tar::Archive::new(GzDecoder::new(file.unwrap()));
         archive.unpack(&scratch.folder).unwrap();
         Unpacked(scratch)
     }
 
-    fn edit(&self, file: &str, change: impl FnOnce(&str) -> String) {
+    pub(crate) fn edit(&self, file: &str, change: impl FnOnce(&str) -> String) {
         let path = self.0.out().join(file);
         fs::write(&path, change(&fs::read_to_string(&path).unwrap())).unwrap();
     }
@@ -110,9 +111,15 @@ impl Unpacked {
         fs::remove_file(self.0.out().join(file)).unwrap();
     }
 
+    pub(crate) fn check(&self) -> Command {
+        let mut command = chaos(&["check"]);
+        command.arg(self.0.out());
+        command
+    }
+
     #[track_caller]
     fn gives(&self, flags: &[&str], code: i32, phrase: &str) {
-        let output = chaos(&["check"]).arg(self.0.out()).args(flags).output();
+        let output = self.check().args(flags).output();
         let said = printed(&output.unwrap(), code);
         assert!(said.contains(phrase), "{said}");
     }

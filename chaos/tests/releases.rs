@@ -155,3 +155,18 @@ fn a_table_of_controls_is_held_to_results_that_have_no_format_number() {
     let said = printed(&command(&folder, line).output().unwrap(), 0);
     assert!(said.contains("1 matched"), "{said}");
 }
+
+/// Agents recognise another release by its version, and users look it up in the changelog.
+#[test]
+fn the_version_is_the_newest_heading_of_the_changelog_and_that_of_no_held_release() {
+    let headings = include_str!("../../.github/CHANGELOG.md").lines();
+    let mut versions = headings.filter_map(|line| line.strip_prefix("## ")?.split([',', ' ']).next());
+    let printed = printed(&chaos(&["--version"]).output().unwrap(), 0);
+    let version = printed.split_whitespace().nth(1);
+    assert_eq!(versions.next(), version);
+    let earlier = Vec::from_iter(versions);
+    assert!(
+        earlier.len() >= 4 && !earlier.contains(&version.unwrap()),
+        "{earlier:?}"
+    );
+}

@@ -25,7 +25,7 @@
 //! [`RunClock`].
 //!
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
+//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod affinity;
 pub mod agents;

@@ -483,7 +483,7 @@ fn invalid_trials_do_not_pass_and_are_not_recorded() {
         &raft,
         &bound,
         98,
-        &["NO CONCLUSION", "limited by the generator: busy"],
+        &["NO CONCLUSION", "limited by the load generator: busy"],
     );
     held(
         &damaged,

@@ -116,7 +116,7 @@ fn show_prints_the_same_details_as_run() {
         "CPU time per ok operation: generator 12.5 µs, servers together 30.0 µs",
         "bottleneck: the cores of n1",
         "requests: n\"1 211 (200 ok, 5 redirected to it, 2 retries)",
-        "the generator's own backoff",
+        "the load generator's own backoff",
     ] {
         assert!(text.contains(words), "{words:?}: {text}");
     }

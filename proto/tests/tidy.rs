@@ -83,10 +83,7 @@ fn manuals() -> impl Iterator<Item = PathBuf> {
 /// The scripts of the two tiers of tests, and of the measurements.
 const TIERS: [&str; 3] = [".ci/run", ".ci/release", ".ci/measure"];
 /// Commands of the manuals that do a part of what a step does.
-const PARTS_OF_STEPS: [&str; 2] = [
-    "cargo test -p checker",
-    "cargo run --release --bin chaos -- run --gallery --target redis",
-];
+const PARTS_OF_STEPS: [&str; 2] = ["cargo test -p checker", "chaos run --gallery --target redis"];
 
 /// A block marked `sh` holds commands for a fresh clone. Other blocks may hold placeholders.
 #[test]
@@ -432,4 +429,23 @@ fn without_tests(text: &str) -> String {
         code.push('\n');
     }
     code
+}
+
+#[test]
+fn pages_for_users_name_no_release_by_its_hash() {
+    let may_have_hashes = |page: &PathBuf| {
+        page.ends_with("CHANGELOG.md")
+            || page.ends_with("CONTRIBUTING.md")
+            || page.starts_with("server/tests")
+    };
+    for page in manuals().filter(|page| !may_have_hashes(page)) {
+        let text = read(&page);
+        for hash in ["6301846", "002c904", "f5b1e0a", "d67d1d0"] {
+            assert!(
+                !text.contains(hash),
+                "{}: name the version instead of {hash}",
+                page.display()
+            );
+        }
+    }
 }

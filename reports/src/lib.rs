@@ -13,7 +13,7 @@
 //! randomness. A page is complete without its script, and the script contains no text from a record.
 //!
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
+//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod archive;
 pub mod cli;

@@ -30,7 +30,7 @@
 //! disk is never taken for the end of its log, and never changes the cluster's responses.
 //!
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
+//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 #[macro_use]
 pub mod mutants;

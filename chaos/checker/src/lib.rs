@@ -17,7 +17,7 @@
 //! the number of processors. A check that cannot decide is inconclusive, never a pass.
 //!
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; the compiler's warning or `.github/UPGRADING-RUST.md` names their successors.
+//! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod budget;
 mod compat;

@@ -59,8 +59,8 @@ fn every_release_is_compiled() {
 }
 
 #[test]
-fn the_page_on_upgrading_names_every_exception() {
-    let page = read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.github/UPGRADING-RUST.md"));
+fn the_changelog_names_every_exception() {
+    let page = read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.github/CHANGELOG.md"));
     let is_part_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
     let names = |text: &str| -> Vec<String> {
         let words = text.split(|letter| !is_part_of_name(letter));
@@ -92,6 +92,6 @@ fn the_page_on_upgrading_names_every_exception() {
         .collect();
     assert!(
         missing.is_empty(),
-        ".github/UPGRADING-RUST.md does not mention {missing:#?}"
+        ".github/CHANGELOG.md does not mention {missing:#?}"
     );
 }

@@ -56,7 +56,7 @@ lies beyond --noise; it is unchanged if the whole interval lies within. Anything
 means a throughput below 0.75 of the recorded ratio, or a latency or CPU time above 1.25 of it.
 
 There is no conclusion, and nothing is recorded, if a trial never reached a steady state, was too short, or had more than 0.1 % \
-failed operations. A trial limited by the generator allows no conclusion either, unless the recorded ratios had the same limit; \
+failed operations. A trial limited by the load generator allows no conclusion either, unless the recorded ratios had the same limit; \
 --record notes the limit in the file. Noisy trials are allowed: the interval shows the noise. A ratio is unsure if its estimate is \
 worse by more than the tolerance, but the better end of its interval is not. That is not a pass: use more trials.
 

@@ -185,7 +185,7 @@ fn longest_write_gap_line(load: &Load) -> Option<String> {
     };
     let own = load.own_backoff_in_gap.filter(|own| *own > 0)?;
     Some(format!(
-        "  longest write gap: {}, of which the generator's own backoff was {}",
+        "  longest write gap: {}, of which the load generator's own backoff was {}",
         duration(length),
         duration(own)
     ))
@@ -368,7 +368,7 @@ mod tests {
         );
         assert_eq!(
             gap(Some((2_000_000_000, 0)), None, Some(500_000_000)),
-            "  longest write gap: 2.00 s, of which the generator's own backoff was 500 ms"
+            "  longest write gap: 2.00 s, of which the load generator's own backoff was 500 ms"
         );
     }
 }

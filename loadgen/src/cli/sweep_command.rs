@@ -164,7 +164,7 @@ fn text(sweep: &Sweep, seed: u64, without_objective: bool, is_ascending: bool) -
         Some(_) => {}
         None if sweep.interrupted => lines.push("no knee found before the interruption".into()),
         None if usable < KNEE_POINTS_MIN => lines.push(format!(
-            "no knee can be found: that needs {KNEE_POINTS_MIN} rates with a p99 that the generator has not limited, and this sweep has {usable}"
+            "no knee can be found: that needs {KNEE_POINTS_MIN} rates with a p99 that the load generator has not limited, and this sweep has {usable}"
         )),
         None => lines.push("no knee within these rates".into()),
     }

@@ -489,7 +489,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
             )
             } else {
             format!(
-                "the generator fell behind in the recovery checks after probe {after}, so the store may not have \
+                "the load generator fell behind in the recovery checks after probe {after}, so the store may not have \
                  recovered (at {rate}/s): later results may be too low"
             )
         });

@@ -156,7 +156,7 @@ impl Prober for Server {
             length,
             latency: served.latencies.percentiles(),
             backlog: served.backlog,
-            generator_bound: is_late.then(|| "the generator was late".into()),
+            generator_bound: is_late.then(|| "the load generator was late".into()),
             evidence: Box::new(evidence(seconds, served.latencies, &served.size)),
             folder: None,
         })

@@ -49,7 +49,9 @@ pub use edges::text_file;
 pub use episodes::{EpisodeRun, Episodes, LoadChange, ServiceWait, StepRun};
 pub use error_counts::ErrorCounts;
 pub use evidence_level::EvidenceLevel;
-pub use history::{Event, EventKind, FIRST_AUXILIARY_PROCESS, FOLLOWER_REFUSAL, Function, MISMATCH, NO_LENGTH, Value};
+pub use history::{
+    Event, EventKind, FIRST_AUXILIARY_PROCESS, FOLLOWER_REFUSAL, Function, MISMATCH, NO_LENGTH, Value,
+};
 pub use member_names::{member_name, place_of_member};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
 #[cfg(feature = "runs")]

@@ -297,7 +297,7 @@ fn doubts(label: &str, load: &Load) -> Vec<Doubt> {
     match &load.verdict {
         LoadVerdict::Valid | LoadVerdict::Overloaded(_) | LoadVerdict::Noisy(_) => {}
         LoadVerdict::GeneratorBound(because) => doubts.push(Doubt::GeneratorBound(format!(
-            "{label} was limited by the generator: {because}"
+            "{label} was limited by the load generator: {because}"
         ))),
         LoadVerdict::Unsteady(because) => {
             doubts.push(Doubt::Invalid(format!(

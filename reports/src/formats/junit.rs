@@ -75,7 +75,11 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
             _ => detail,
         };
         let word = format::check_status(check.status);
-        case(run, &check.name, described(status, word, &detail, ExplainCommand::of_check(check)))
+        case(
+            run,
+            &check.name,
+            described(status, word, &detail, ExplainCommand::of_check(check)),
+        )
     });
     let thresholds = run.load.iter().flat_map(|load| &load.thresholds);
     let thresholds = thresholds.map(|threshold| {
@@ -84,7 +88,11 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
             ThresholdVerdict::Fail => (failure(), "fail"),
             ThresholdVerdict::Inconclusive => (TestCaseStatus::skipped(), "inconclusive"),
         };
-        case(run, &threshold.expression, described(status, word, &threshold.reason, None))
+        case(
+            run,
+            &threshold.expression,
+            described(status, word, &threshold.reason, None),
+        )
     });
     checks.chain(thresholds).collect()
 }
@@ -96,7 +104,12 @@ fn case(run: &Run, name: &str, status: TestCaseStatus) -> TestCase {
 }
 
 /// The status with its texts, unless it is a success.
-fn described(mut status: TestCaseStatus, word: &str, detail: &str, help: Option<ExplainCommand>) -> TestCaseStatus {
+fn described(
+    mut status: TestCaseStatus,
+    word: &str,
+    detail: &str,
+    help: Option<ExplainCommand>,
+) -> TestCaseStatus {
     if !matches!(status, TestCaseStatus::Success { .. }) {
         let help = help.map(|command| format!("\nhelp: {command}"));
         status.set_message(detail);

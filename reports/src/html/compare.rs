@@ -303,7 +303,7 @@ fn metrics(comparison: &Comparison, noise: f64) -> Markup {
                 "Medians of " (comparison.trials.0) " and " (format::count(comparison.trials.1, "run")) ". The ratio is new divided by base \
                  (Hodges-Lehmann); the shaded band is noise, up to " (format!("{:.1} %", noise * 100.0)) ". A metric has changed if the \
                  difference is significant (Mann-Whitney, with Holm’s correction) and the whole interval lies outside the band. \
-                 It is unchanged if the whole interval lies inside. It stays undecided if a run is invalid, or if the generator limited \
+                 It is unchanged if the whole interval lies inside. It stays undecided if a run is invalid, or if the load generator limited \
                  the side that seems no better. Errors in every run of only one side need no test."
             }
         }

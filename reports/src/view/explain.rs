@@ -27,7 +27,10 @@ impl ExplainCommand {
             Outcome::Error => ("error", false),
             Outcome::Interrupted => ("interrupted", false),
         };
-        let known = checks.into_iter().filter_map(CheckName::parse).filter(|_| is_of_checks);
+        let known = checks
+            .into_iter()
+            .filter_map(CheckName::parse)
+            .filter(|_| is_of_checks);
         let mut topics = Vec::from_iter(known.take(CHECKS_MAX).map(CheckName::as_str));
         // The section of a check says what its failure means, which is not what an inconclusive one has found.
         if topics.is_empty() || outcome == Outcome::Inconclusive {
@@ -44,7 +47,10 @@ impl ExplainCommand {
 
     /// For a verdict, by the first check that has its outcome.
     pub fn of(verdict: &Verdict) -> Option<ExplainCommand> {
-        let first = verdict.checks.iter().find(|check| outcome_of(check) == verdict.outcome);
+        let first = verdict
+            .checks
+            .iter()
+            .find(|check| outcome_of(check) == verdict.outcome);
         let name = first.map(|check| check.name.as_str());
         ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), name)
     }
@@ -75,9 +81,19 @@ mod tests {
             (Outcome::Pass, false, &[][..], None),
             (Outcome::Pass, true, &["lost_writes"], Some("allowed-anomaly")),
             (Outcome::Violation, false, &["; reboot", "scans"], Some("scans")),
-            (Outcome::Violation, false, &["of_a_later_version"], Some("violation")),
+            (
+                Outcome::Violation,
+                false,
+                &["of_a_later_version"],
+                Some("violation"),
+            ),
             (Outcome::Liveness, false, &[], Some("liveness-violation")),
-            (Outcome::Inconclusive, false, &["traffic"], Some("inconclusive traffic")),
+            (
+                Outcome::Inconclusive,
+                false,
+                &["traffic"],
+                Some("inconclusive traffic"),
+            ),
             (Outcome::Error, false, &["traffic"], Some("error")),
         ] {
             let command = ExplainCommand::new(outcome, is_allowed, checks.iter().copied());

@@ -269,7 +269,8 @@ fn cut(text: &str) -> (String, &str) {
     // One word, such as the name of a check or a node, is no clause.
     let ends_clause = |at: &usize| {
         let mut clauses = text[..*at].split(": ");
-        clauses.any(|clause| clause.contains(' ')) && text[..*at].matches('`').count().is_multiple_of(2)
+        let count = |mark| text[..*at].matches(mark).count();
+        clauses.any(|clause| clause.contains(' ')) && count('`').is_multiple_of(2) && count('(') == count(')')
     };
     match ends.into_iter().flatten().find(ends_clause) {
         Some(at) => (

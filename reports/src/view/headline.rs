@@ -1,7 +1,8 @@
 //! The verdict of a run, in the same words on every page, list, summary and export.
 
 use record::{
-    CheckName, CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
+    CheckName, CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run,
+    format,
 };
 
 use super::{Course, ExplainCommand, Finding, JudgedRun, Shortened};
@@ -114,7 +115,11 @@ impl JudgedRun<'_> {
     /// A run that a broken invariant has stopped is explained by that invariant, and not by `online`.
     fn explain_command(&self, leading: Option<&Finding<'_>>) -> Option<ExplainCommand> {
         let verdict = self.run.verdict.as_ref()?;
-        let halt = self.run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
+        let halt = self
+            .run
+            .timeline
+            .as_ref()
+            .and_then(|timeline| timeline.halt.as_ref());
         let check = leading.map(|finding| match halt.and_then(|halt| halt.invariant.as_deref()) {
             Some(invariant) if finding.check == CheckName::Online.as_str() => invariant,
             _ => finding.check,
@@ -200,7 +205,7 @@ fn validity(load: &Load) -> Headline {
         LoadVerdict::Valid => {
             let why = match load.kind {
                 LoopKind::Closed => "the store responded throughout",
-                _ => "the generator kept to its schedule",
+                _ => "the load generator kept to its schedule",
             };
             let reason = format!("These measurements are valid: {why}.");
             return Headline::new(Tone::Good, "Valid", "valid", reason);
@@ -208,12 +213,12 @@ fn validity(load: &Load) -> Headline {
         LoadVerdict::Overloaded(why) => (
             "Overloaded",
             "overloaded",
-            format!("The store, not the generator, was the limit: {why}"),
+            format!("The store, not the load generator, was the limit: {why}"),
         ),
         LoadVerdict::GeneratorBound(why) => (
             "Generator-bound",
             "generator-bound",
-            format!("The generator, not the store, was the limit: {why}"),
+            format!("The load generator, not the store, was the limit: {why}"),
         ),
         LoadVerdict::Noisy(why) => (
             "Noisy",

@@ -423,7 +423,7 @@ pub(crate) fn generator_cost(run: &Run) -> Option<String> {
     );
     if let Some(cores) = load.client_cores() {
         let process = match run.verdict {
-            None => "The generator",
+            None => "The load generator",
             // A chaos test runs clients, proxies and checks in one process.
             Some(_) => "The test process, which includes clients and proxies,",
         };

@@ -118,7 +118,7 @@ fn load_notes(run: &Run) -> Vec<String> {
             LoadVerdict::Overloaded(why) => notes.push(format!("The store was overloaded: {why}")),
             LoadVerdict::GeneratorBound(why) => {
                 notes.push(format!(
-                    "The generator was the limit, so latency and throughput do not describe the store: {why}"
+                    "The load generator was the limit, so latency and throughput do not describe the store: {why}"
                 ));
             }
             LoadVerdict::Noisy(why) => notes.push(format!("The measurement was noisy: {why}")),

@@ -166,7 +166,8 @@ fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Overloaded("many waited".into());
     assert!(
-        summary(&run).starts_with("OVERLOADED  The store, not the generator, was the limit: many waited")
+        summary(&run)
+            .starts_with("OVERLOADED  The store, not the load generator, was the limit: many waited")
     );
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Valid;
@@ -219,7 +220,7 @@ fn brief(run: &Run, more: &str) -> Vec<String> {
 fn the_brief_summary_of_a_load_is_a_table() {
     let run = Run::read(&fixture("load")).unwrap();
     let expected = [
-        "VALID  These measurements are valid: the generator kept to its schedule.",
+        "VALID  These measurements are valid: the load generator kept to its schedule.",
         "",
         "  1,988/s ok of 1,988/s offered; response times:",
         "             rate      ok  failed  unknown      p50      p99    p99.9      max",

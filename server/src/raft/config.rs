@@ -26,7 +26,8 @@ pub struct Config {
     pub append_messages_max: usize,
     /// Most bytes in flight to one follower.
     pub window_bytes_max: usize,
-    /// Most bytes of proposals that are uncommitted or not yet on the leader's own disk. Above this, proposals are refused.
+    /// Most bytes of proposals that are uncommitted or not yet on the leader's own disk. Above this, proposals are refused; a
+    /// single one may be larger.
     pub pending_bytes_max: usize,
     /// Length of a leader lease (§6.4.1 of Ongaro's thesis), counted from when the heartbeats of a round were sent; 0 disables
     /// leases. Must be shorter than `election_ticks.start` minus one tick on the fastest clock of the cluster. If any node uses

@@ -339,7 +339,9 @@ impl Core {
             payload,
         };
         let bytes = leadership.pending_bytes + entry_bytes(&entry);
-        if bytes > self.config.pending_bytes_max && kind == EntryKind::Command && !mutant!(P5) {
+        // As in etcd, an entry of any size fits while nothing is pending. One above the limit would otherwise be refused forever.
+        let is_over_limit = leadership.pending_bytes > 0 && bytes > self.config.pending_bytes_max;
+        if is_over_limit && kind == EntryKind::Command && !mutant!(P5) {
             return Err(Refused::Overloaded);
         }
         leadership.pending_bytes = bytes;

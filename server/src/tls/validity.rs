@@ -21,7 +21,9 @@ pub(super) fn expiry<C: AsRef<[u8]>>(chain: &[C], authorities: &[C]) -> Option<S
 }
 
 fn readable<C: AsRef<[u8]>>(certificates: &[C]) -> impl Iterator<Item = X509Certificate<'_>> {
-    let parsed = certificates.iter().map(|der| parse_x509_certificate(der.as_ref()));
+    let parsed = certificates
+        .iter()
+        .map(|der| parse_x509_certificate(der.as_ref()));
     parsed.flatten().map(|(_, certificate)| certificate)
 }
 

@@ -7,8 +7,6 @@ use hosts::yaml::nearest;
 use super::usage_error;
 
 const PAGE: &str = include_str!("../../../docs/explain.md");
-/// The directory of the page, from the top of the manual.
-const DIRECTORY: &str = "chaos/docs";
 
 /// What the page says about a check or a verdict, in Markdown.
 #[derive(Debug, Clone, Copy)]
@@ -20,9 +18,15 @@ struct Section {
 /// The headings of the groups of the page, each with its sections.
 fn groups() -> impl Iterator<Item = (&'static str, Vec<Section>)> {
     PAGE.split("\n## ").skip(1).map(|group| {
-        let sections = group.split("\n### ").skip(1).filter_map(|section| section.split_once("\n\n"));
+        let sections = group
+            .split("\n### ")
+            .skip(1)
+            .filter_map(|section| section.split_once("\n\n"));
         let heading = group.lines().next().unwrap_or_default();
-        (heading, sections.map(|(name, text)| Section { name, text }).collect())
+        (
+            heading,
+            sections.map(|(name, text)| Section { name, text }).collect(),
+        )
     })
 }
 
@@ -43,14 +47,16 @@ pub(super) fn main(names: &[String]) -> ExitCode {
 /// Pages write `lost writes`, and a terminal `LIVENESS VIOLATION`.
 fn find(name: &str) -> Result<Section, String> {
     let plain = |name: &str| name.to_lowercase().replace(['-', ' '], "_");
-    sections().find(|section| plain(section.name) == plain(name)).ok_or_else(|| {
-        let meant = nearest(&name.to_lowercase(), sections().map(|section| section.name));
-        let question = meant.map(|meant| format!("did you mean `{meant}`? "));
-        format!(
-            "error: there is no check or verdict `{name}`; {}`chaos explain` lists all",
-            question.unwrap_or_default()
-        )
-    })
+    sections()
+        .find(|section| plain(section.name) == plain(name))
+        .ok_or_else(|| {
+            let meant = nearest(&name.to_lowercase(), sections().map(|section| section.name));
+            let question = meant.map(|meant| format!("did you mean `{meant}`? "));
+            format!(
+                "error: there is no check or verdict `{name}`; {}`chaos explain` lists all",
+                question.unwrap_or_default()
+            )
+        })
 }
 
 /// The first paragraph of each section.
@@ -76,11 +82,19 @@ impl Section {
                 text.extend(part.lines().map(|line| format!("    {line}\n")));
                 continue;
             }
-            for paragraph in part.split("\n\n").map(str::trim).filter(|paragraph| !paragraph.is_empty()) {
+            for paragraph in part
+                .split("\n\n")
+                .map(str::trim)
+                .filter(|paragraph| !paragraph.is_empty())
+            {
                 text += "\n";
                 let items = paragraph.split("\n* ").enumerate();
                 text.extend(items.map(|(number, item)| {
-                    format!("  {}{}\n", if number == 0 { "" } else { "* " }, plain_paragraph(item))
+                    format!(
+                        "  {}{}\n",
+                        if number == 0 { "" } else { "* " },
+                        plain_paragraph(item)
+                    )
                 }));
             }
         }
@@ -88,15 +102,20 @@ impl Section {
     }
 }
 
-/// A paragraph in one line. A link to another page becomes its text and the path of that page.
+/// A paragraph in one line. A link to another page becomes its text and the path of that page in the manual.
 fn plain_paragraph(markdown: &str) -> String {
-    let mut rest = &*Vec::from_iter(markdown.split_whitespace()).join(" ").replace("**", "");
+    let mut rest = &*Vec::from_iter(markdown.split_whitespace())
+        .join(" ")
+        .replace("**", "");
     let mut text = String::new();
     while let Some((before, label, target, after)) = first_link(rest) {
         text += before;
         text += label;
         let page = target.split('#').next().filter(|page| !page.is_empty());
-        text.extend(page.map(|page| format!(" ({DIRECTORY}/{page})")));
+        text.extend(page.map(|page| match page.strip_prefix("../") {
+            Some(page) => format!(" (chaos/{page})"),
+            None => format!(" (chaos/docs/{page})"),
+        }));
         rest = after;
     }
     text + rest
@@ -136,16 +155,28 @@ mod tests {
     fn a_section_has_an_example_and_advice_and_no_markup() {
         for section in sections() {
             let text = section.for_terminal();
-            assert!(text.contains("\n\n    ") && text.contains("What to do"), "{text}");
-            assert!(["](", "**", "```", "../"].iter().all(|markup| !text.contains(markup)), "{text}");
+            assert!(text.contains("Example.") && text.contains("What to do"), "{text}");
+            assert!(
+                ["](", "**", "```", "../"]
+                    .iter()
+                    .all(|markup| !text.contains(markup)),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn a_name_is_found_as_any_output_writes_it() {
-        for (written, name) in [("lost writes", "lost_writes"), ("LIVENESS VIOLATION", "liveness-violation")] {
+        for (written, name) in [
+            ("lost writes", "lost_writes"),
+            ("LIVENESS VIOLATION", "liveness-violation"),
+        ] {
             assert_eq!(find(written).unwrap().name, name);
         }
-        assert!(find("serves_agian").unwrap_err().contains("did you mean `serves_again`?"));
+        assert!(
+            find("serves_agian")
+                .unwrap_err()
+                .contains("did you mean `serves_again`?")
+        );
     }
 }

@@ -11,7 +11,13 @@ use crate::gallery;
 use crate::scenario::{Faults, INCLUDED, Overrides, ScenarioError};
 
 /// The scenarios to begin with, one for each of the usual kinds of faults.
-const FIRST: [&str; 5] = ["leader-kill", "leader-isolated", "leader-pauses", "slow-links", "power-loss-torn"];
+const FIRST: [&str; 5] = [
+    "leader-kill",
+    "leader-isolated",
+    "leader-pauses",
+    "slow-links",
+    "power-loss-torn",
+];
 
 /// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
 /// that is in it, and the gallery needs other stores.
@@ -88,14 +94,23 @@ fn format_all(rows: Vec<serde_json::Value>, filter: Option<&str>) -> String {
     let rank = |row: &serde_json::Value| FIRST.iter().position(|name| row["name"] == *name);
     let (mut first, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| rank(row).is_some());
     first.sort_by_key(rank);
-    let gallery = gallery::scenarios().filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
+    let gallery =
+        gallery::scenarios().filter_map(|included| describe(&ScenarioSource::BuiltIn(included)).ok());
     let parts = [
         ("Begin with these", first),
         ("More scenarios", others),
-        ("Gallery, known problems of other stores", gallery.filter(|row| matches(row, filter)).collect()),
+        (
+            "Gallery, known problems of other stores",
+            gallery.filter(|row| matches(row, filter)).collect(),
+        ),
     ];
     let parts = parts.iter().filter(|(_, rows)| !rows.is_empty());
-    let parts = parts.map(|(heading, rows)| format!("{heading}:\n\n{}", String::from_iter(rows.iter().map(format_scenario))));
+    let parts = parts.map(|(heading, rows)| {
+        format!(
+            "{heading}:\n\n{}",
+            String::from_iter(rows.iter().map(format_scenario))
+        )
+    });
     Vec::from_iter(parts).join("\n")
 }
 

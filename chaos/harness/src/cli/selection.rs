@@ -273,12 +273,17 @@ fn checkout_file(name: &Path) -> Option<PathBuf> {
 
 /// The built-in scenario of this name, which may also be given as `chaos list` prints it in a checkout.
 pub(super) fn built_in_named(text: &str) -> Result<&'static Included, String> {
-    let file = text.strip_prefix(CHECKOUT_FOLDER).and_then(|file| file.strip_prefix('/'));
+    let file = text
+        .strip_prefix(CHECKOUT_FOLDER)
+        .and_then(|file| file.strip_prefix('/'));
     let name = file.and_then(|file| file.strip_suffix(".yaml")).unwrap_or(text);
     built_in().find(|one| one.name == name).ok_or_else(|| {
         let meant = nearest(name, built_in().map(|one| one.name));
         let question = meant.map(|meant| format!("did you mean `{meant}`? "));
-        format!("no built-in scenario has this name; {}`chaos list` shows all", question.unwrap_or_default())
+        format!(
+            "no built-in scenario has this name; {}`chaos list` shows all",
+            question.unwrap_or_default()
+        )
     })
 }
 

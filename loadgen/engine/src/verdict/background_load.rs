@@ -42,7 +42,7 @@ fn throttling(resources: &Resources) -> Option<String> {
     });
     (share > CPU_LIMIT_SHARE && !server_too && resources.span >= SPAN_MIN).then(|| {
         format!(
-            "the container of the generator was throttled by its CPU limit in {:.0} % of the periods (limit {:.0} %): \
+            "the container of the load generator was throttled by its CPU limit in {:.0} % of the periods (limit {:.0} %): \
              raise the CPU limit, or lower the load",
             share * 100.0,
             CPU_LIMIT_SHARE * 100.0
@@ -64,8 +64,8 @@ fn starvation(resources: &Resources) -> Option<String> {
     let starved = resources.span >= SPAN_MIN && used + waited > CPU_SHARE_MAX && others >= OTHER_CORES_MIN;
     starved.then(|| {
         format!(
-            "the generator ran for {:.0} % of the time and waited for a core for {:.0} % (limit {:.0} % together), while \
-             other processes used {others:.2} cores: stop them, or give the generator a dedicated core",
+            "the load generator ran for {:.0} % of the time and waited for a core for {:.0} % (limit {:.0} % together), while \
+             other processes used {others:.2} cores: stop them, or give the load generator a dedicated core",
             used * 100.0,
             waited * 100.0,
             CPU_SHARE_MAX * 100.0
@@ -112,7 +112,7 @@ fn background_load(resources: &Resources) -> Option<String> {
     let background_load = other_cores(resources)?;
     (background_load > f64::from(cores) * OTHERS_SHARE_MAX).then(|| {
         format!(
-            "processes that are neither the generator nor its servers used {background_load:.2} of this machine's {} \
+            "processes that are neither the load generator nor its servers used {background_load:.2} of this machine's {} \
              (limit {:.0} %)",
             record::format::count(cores, "core"),
             OTHERS_SHARE_MAX * 100.0

@@ -171,13 +171,13 @@ pub fn judge(evidence: &Evidence) -> LoadVerdict {
 fn too_late(evidence: &Evidence) -> Option<String> {
     let lateness = evidence.lateness.as_ref()?;
     let limit = lateness_allowed(evidence.lateness_limit, evidence.service_p50);
-    let advice = "lower the rate, or give the generator a dedicated core";
+    let advice = "lower the rate, or give the load generator a dedicated core";
     let Some(p99) = lateness.p99 else {
         let late = evidence.late?;
         let share = share_interval(late as f64, lateness.count as f64)?;
         return (share.low > LATE_SHARE_MAX).then(|| {
             format!(
-                "the generator fell behind: {late} of {} operations were started more than {} ms late (limit {:.0} %): {advice}",
+                "the load generator fell behind: {late} of {} operations were started more than {} ms late (limit {:.0} %): {advice}",
                 lateness.count,
                 ms(limit),
                 LATE_SHARE_MAX * 100.0
@@ -186,7 +186,7 @@ fn too_late(evidence: &Evidence) -> Option<String> {
     };
     (p99 > limit).then(|| {
         format!(
-            "the generator fell behind: 1 % of the operations were started more than {} ms late (limit {} ms): {advice}",
+            "the load generator fell behind: 1 % of the operations were started more than {} ms late (limit {} ms): {advice}",
             ms(p99),
             ms(limit)
         )
@@ -228,7 +228,7 @@ fn too_busy(evidence: &Evidence) -> Option<String> {
     let share = used as f64 / (wall.max(1) as f64 * f64::from(cores.max(1)));
     (share > CPU_SHARE_MAX).then(|| {
         format!(
-            "the generator used {:.0} % of its {} (limit {:.0} %): \
+            "the load generator used {:.0} % of its {} (limit {:.0} %): \
              lower the rate, or spread the load over several generators",
             share * 100.0,
             record::format::count(cores, "core"),

@@ -132,7 +132,7 @@ pub enum WorkloadError {
     },
     /// The longest key exceeds the generator's limit.
     #[error(
-        "keys would be up to {longest} bytes long, but the limit of the generator is {KEY_BYTES_MAX}: \
+        "keys would be up to {longest} bytes long, but the limit of the load generator is {KEY_BYTES_MAX}: \
          shorten the key prefix or the key size"
     )]
     KeyTooLong {
@@ -183,7 +183,7 @@ pub enum WorkloadError {
         needed: usize,
     },
     /// A value exceeds the generator's limit.
-    #[error("a value of {asked} bytes exceeds the limit of the generator ({VALUE_BYTES_MAX} bytes)")]
+    #[error("a value of {asked} bytes exceeds the limit of the load generator ({VALUE_BYTES_MAX} bytes)")]
     ValueTooLarge {
         /// Requested size.
         asked: usize,
@@ -220,7 +220,7 @@ mod tests {
             (|c| c.value_size = 8.into(), "at least 26"),
             (
                 |c| c.value_size = (65 << 20).into(),
-                "exceeds the limit of the generator",
+                "exceeds the limit of the load generator",
             ),
             (|c| c.value_size = ValueSize::Range(64, 32), "smaller size"),
             (|c| c.keys = 0, "at least one key"),
@@ -231,7 +231,7 @@ mod tests {
             (|c| c.tag = "\"".into(), "the tag"),
             (|c| c.key_prefix = "p".repeat(5000), "shorten"),
             (|c| c.key_size = Some(3), "which need 4: shorten the key prefix"),
-            (|c| c.key_size = Some(4097), "the generator is 4096"),
+            (|c| c.key_size = Some(4097), "the load generator is 4096"),
             (
                 |c| c.key_choice = KeyChoice::Zipfian { theta: 0.0 },
                 "skew above zero",

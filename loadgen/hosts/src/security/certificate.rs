@@ -31,7 +31,10 @@ impl<'a> Certificate<'a> {
     }
 
     pub(super) fn check_time(&self, now: UnixTime) -> Result<(), CertificateError> {
-        let (now, validity) = (i64::try_from(now.as_secs()).unwrap_or(i64::MAX), self.0.validity());
+        let (now, validity) = (
+            i64::try_from(now.as_secs()).unwrap_or(i64::MAX),
+            self.0.validity(),
+        );
         if now < validity.not_before.timestamp() {
             Err(CertificateError::NotValidYet)
         } else if now > validity.not_after.timestamp() {
@@ -67,7 +70,11 @@ impl<'a> Certificate<'a> {
         self.0.subject().as_raw() == other.issuer().as_raw()
             && algorithms.iter().any(|algorithm| {
                 is_algorithm(&other.signature_algorithm, &algorithm.signature_alg_id())
-                    && self.has_signed(other.tbs_certificate.as_ref(), &other.signature_value.data, *algorithm)
+                    && self.has_signed(
+                        other.tbs_certificate.as_ref(),
+                        &other.signature_value.data,
+                        *algorithm,
+                    )
             })
     }
 
@@ -79,7 +86,9 @@ impl<'a> Certificate<'a> {
     ) -> bool {
         let key = self.0.public_key();
         is_algorithm(&key.algorithm, &algorithm.public_key_alg_id())
-            && algorithm.verify_signature(&key.subject_public_key.data, message, signature).is_ok()
+            && algorithm
+                .verify_signature(&key.subject_public_key.data, message, signature)
+                .is_ok()
     }
 }
 

@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_file_of_the_user_counts_as_it_does_for_openssl() {
         use Verify::{Authority, Full, Nothing};
-        assert!(Certificate::read(&certificate(VERSION_1)).unwrap().is_version_1);
+        assert!(Certificate::read(&certificate(VERSION_1)).unwrap().is_version_1());
         for (own, verify, shown, name, year, expected) in [
             (SELF_SIGNED, Full, SELF_SIGNED, "DB.example", 2040, "accepted"),
             (
@@ -299,7 +299,7 @@ mod tests {
         let whole = certificate(VERSION_1).to_vec();
         let signed = Certificate::read(&whole)
             .unwrap()
-            .key_info
+            .key_info()
             .as_ptr_range()
             .end
             .addr()

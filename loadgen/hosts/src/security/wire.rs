@@ -106,7 +106,7 @@ impl Security {
                 // The check of `rustls` refuses version 1.
                 let own = Certificate::read(&chain[0]);
                 let own = own.ok_or_else(|| invalid_file(certificate, "certificate", &"it is not X.509"))?;
-                if key.public_key().is_some_and(|public| *public != *own.key_info) {
+                if key.public_key().is_some_and(|public| *public != *own.key_info()) {
                     return Err(rustls::Error::from(InconsistentKeys::KeyMismatch).into());
                 }
                 let identity = SingleCertAndKey::from(CertifiedKey::new(chain, key));

@@ -251,7 +251,7 @@ fn invalid_trials_allow_no_conclusion() {
         let now = measured(&[40.0 / slower, 41.0 / slower], &[80.0, 82.0]);
         judge(recorded, &now, &[(side, &doubt)], &Quantity::GATES, 0.25)
     };
-    let bound = || Doubt::GeneratorBound("new-1 was limited by the generator: late".into());
+    let bound = || Doubt::GeneratorBound("new-1 was limited by the load generator: late".into());
     for slower in [1.0, 2.0] {
         for doubt in [bound(), Doubt::Invalid("new-1 is too thin".into())] {
             let judgement = of(&recorded, doubt.clone(), SideName::New, slower);

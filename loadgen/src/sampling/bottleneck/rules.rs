@@ -144,7 +144,10 @@ fn client_cpu(resources: &Resources, evidence: &Evidence) -> Option<Bottleneck> 
     } else {
         format!("{cores} cores")
     };
-    let text = format!("client: the generator used {} of its {its_cores}", percent(share));
+    let text = format!(
+        "client: the load generator used {} of its {its_cores}",
+        percent(share)
+    );
     found(BottleneckKind::Client, text)
 }
 
@@ -154,7 +157,7 @@ fn client_thread(resources: &Resources, evidence: &Evidence) -> Option<Bottlenec
     let busiest = maximum(resources, ProcessRole::Client, |process| process.busiest_thread)?;
     (busiest.1 > THREAD_SHARE).then_some(())?;
     let text = format!(
-        "client: one thread of the generator used {} of a core",
+        "client: one thread of the load generator used {} of a core",
         percent(busiest.1)
     );
     found(BottleneckKind::Client, text)

@@ -195,7 +195,7 @@ fn the_client() {
     check(
         |resources, _| resources.processes[0].cores_used = Some(0.85),
         BottleneckKind::Client,
-        "client: the generator used 85 % of its core",
+        "client: the load generator used 85 % of its core",
     );
     check(
         |resources, evidence| {
@@ -203,7 +203,7 @@ fn the_client() {
             resources.processes[0].cores_used = Some(3.6);
         },
         BottleneckKind::Client,
-        "client: the generator used 90 % of its 4 cores",
+        "client: the load generator used 90 % of its 4 cores",
     );
     check(
         |resources, evidence| {
@@ -211,7 +211,7 @@ fn the_client() {
             resources.processes[0].busiest_thread = Some(0.94);
         },
         BottleneckKind::Client,
-        "client: one thread of the generator used 94 % of a core",
+        "client: one thread of the load generator used 94 % of a core",
     );
     // The process does other work too.
     check_no_bottleneck(|resources, evidence| {

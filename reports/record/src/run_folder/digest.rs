@@ -9,7 +9,10 @@ use std::collections::{BTreeMap, HashMap};
 use super::{Counts, Interval, Operation, OperationLoad, Percentiles, RecordError};
 use super::{HistoryReader, TornLine};
 use crate::statistics::supported_rank;
-use crate::{ErrorCounts, Event, EventKind, FIRST_AUXILIARY_PROCESS, FOLLOWER_REFUSAL, Function, MISMATCH, Nanos, Timeline};
+use crate::{
+    ErrorCounts, Event, EventKind, FIRST_AUXILIARY_PROCESS, FOLLOWER_REFUSAL, Function, MISMATCH, Nanos,
+    Timeline,
+};
 
 /// Length of an interval, unless that gives more than [`INTERVALS_MAX`].
 const INTERVAL: Nanos = 1_000_000_000;

@@ -349,7 +349,7 @@ fn a_trial_is_built_from_the_record() {
     let trial = Trial::of("b", &bad).unwrap();
     assert_eq!(trial.metrics.len(), 3);
     for words in [
-        "limited by the generator: late",
+        "limited by the load generator: late",
         "100 of 50100 operations",
         "latency was skipped",
     ] {

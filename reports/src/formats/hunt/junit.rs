@@ -47,7 +47,11 @@ fn verdict(hunt: &Hunt) -> TestCase {
             error.lines().next().unwrap_or_default(),
             &format!("{error}{help}"),
         ),
-        None => status(hunt.outcome, &view::headline(hunt).0, &format!("{}{help}", hunt.reason)),
+        None => status(
+            hunt.outcome,
+            &view::headline(hunt).0,
+            &format!("{}{help}", hunt.reason),
+        ),
     };
     let mut case = case("hunt", "verdict", status);
     case.set_time(Duration::from_nanos(hunt.duration));

@@ -89,7 +89,11 @@ fn status(run: &SuiteRun) -> TestCaseStatus {
         .map(|finding| format!("{}: {}", finding.check, finding.detail))
         .filter(|finding| *finding != run.reason);
     let help = explain(run).map(|command| format!("help: {command}"));
-    let lines: Vec<String> = [run.reason.clone()].into_iter().chain(findings).chain(help).collect();
+    let lines: Vec<String> = [run.reason.clone()]
+        .into_iter()
+        .chain(findings)
+        .chain(help)
+        .collect();
     status.set_description(lines.join("\n"));
     status
 }

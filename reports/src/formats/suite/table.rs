@@ -39,7 +39,11 @@ pub fn table(suite: &Suite) -> String {
         text += &format!("… {} more in suite.json\n", not_passed.len() - RUNS_MAX);
     }
     let worst = not_passed.iter().rev().max_by_key(|run| run.outcome);
-    text.extend(worst.and_then(|run| explain(run)).map(|command| format!("help: {command}\n")));
+    text.extend(
+        worst
+            .and_then(|run| explain(run))
+            .map(|command| format!("help: {command}\n")),
+    );
     text
 }
 

@@ -287,3 +287,19 @@ fn a_leader_with_a_slow_disk_limits_its_pending_proposals() {
     cluster.settle();
     cluster.propose(1, "a");
 }
+
+#[test]
+fn a_proposal_above_the_limit_is_taken_once_nothing_is_pending() {
+    let mut cluster = Cluster::adjusted(3, 5, |config| config.pending_bytes_max = 200);
+    assert!(cluster.elect(1));
+    cluster.settle();
+    let large = Bytes::from_static(&[7; 1000]);
+    for _ in 0..2 {
+        assert!(cluster.node(1).core.propose(large.clone()).is_ok());
+        assert_eq!(
+            cluster.node(1).core.propose(large.clone()),
+            Err(Refused::Overloaded)
+        );
+        cluster.settle();
+    }
+}

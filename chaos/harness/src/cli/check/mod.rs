@@ -282,7 +282,9 @@ fn check_operations(
     print_stdout(if arguments.json {
         json(&judgement)
     } else {
-        format_verdict(&judgement.verdict) + &help_line(&judgement.verdict) + &times(history.operations().len(), read, started)
+        format_verdict(&judgement.verdict)
+            + &help_line(&judgement.verdict)
+            + &times(history.operations().len(), read, started)
     });
     let is_exported = arguments
         .export

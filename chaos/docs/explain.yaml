@@ -1,0 +1,528 @@
+# The texts of `explain.md` and of `chaos explain`. After a change, run `UPDATE_GOLDEN=1 cargo test -p chaos explain::`.
+#
+# The output of an example is not written here: the test gets it from the program. `record` is a file of `chaos/records`, which `alter` may
+# change first. `scenario` runs in the simulator with the planted `bug`, with the first seed from `seed` on that shows the failure.
+
+- heading: Verdicts
+  sections:
+  - name: violation
+    summary: The store gave an answer that its guarantees forbid. The exit code is 1.
+    meaning: >-
+      The verdict names the check that failed, and usually shows a proof of a few operations, which you can verify by hand. A slow or busy
+      machine is no explanation: a correct store gives no wrong answer, however late it is.
+    example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
+    advice:
+    - Look up the check that the verdict names.
+    - Follow [Reporting a violation](reporting.md), which rules out other causes, and says which files to send.
+  - name: liveness-violation
+    summary: The store did not serve in time, or a node crashed. The exit code is 3.
+    meaning: >-
+      No wrong answer was seen. But enough nodes were up and connected, and the store still did not serve within its deadline. Or a node
+      exited although no fault had told it to.
+    example: { record: nats/slow-rollback, about: A replica of NATS returned after a partition and stayed behind the others. }
+    advice:
+    - Look up the check that the verdict names.
+    - Open the timeline of the report. If the store never came back, read the logs of its nodes.
+    - If the store was only slow, [raise the deadline](deadlines.md#which-limit-to-raise).
+  - name: inconclusive
+    summary: The run shows too little for a pass, and nothing that accuses the store. The exit code is 4.
+    meaning: >-
+      A run that could not have noticed a bug is never a pass. Usually a fault had no effect, the clients sent too little, or the test machine
+      stalled. A run is also inconclusive if a check has found something that may not be the fault of the store, such as a loss after its
+      files were damaged on purpose. A hunt is inconclusive if its runs decided too little, or missed a situation that it has to reach.
+    example: { record: etcd/fault-without-effect, about: The only fault waited for a term that never came. }
+    advice:
+    - Read the rest of the first lines. They name the check that could not decide, and the reason.
+    - Change the scenario as [the table of reasons](checks.md#inconclusive-runs) says, and run it again. Give [a hunt](hunting.md#verdict) more time.
+    - If the reason is a stall, stop other work on the machine, or add `--jobs 1`.
+  - name: allowed-anomaly
+    summary: The store lost a write or returned an old value, and its own manual allows that. The exit code is 0.
+    meaning: >-
+      The anomaly is real, and your application would see it. It is no bug of the store, because the manual allows it with the settings of
+      this run. The verdict quotes the manual, and for a loss it names the fault that caused it.
+    example: { record: redis/appends-lost, about: Redis acknowledged appends at a primary that was then replaced. }
+    advice:
+    - If your application cannot live with it, try the [settings that prevent it](verdicts.md#what-the-built-in-stores-allow).
+    - To make such a run fail, add `--strict`, or [demand a single guarantee](verdicts.md#demand-more).
+  - name: error
+    summary: The tool, its environment or the start of the store failed. The exit code is 5.
+    meaning: >-
+      The run could not be completed, so it says nothing about the guarantees of the store. The verdict quotes the error. If a node did not
+      start, it quotes the last lines of that node's log too.
+    example:
+      about: The command of a store names a program that is not installed.
+      process: "{ name: mine, duration: 5s, cluster: { nodes: 1, target: { command: [my-store, '{port}'] } } }"
+    advice:
+    - Find the message in [When it cannot run](cannot-run.md).
+    - For your own store, `chaos doctor FILE` tries the store file step by step.
+  - name: interrupted
+    summary: The run was stopped by Ctrl-C or a signal. The exit code is 130.
+    meaning: >-
+      All faults were healed, and what had happened until then was checked. The final reads are missing, so a lost write may have gone
+      unnoticed. If a violation had been found by then, the verdict would be that violation.
+    example: { record: etcd/interrupted, about: Ctrl-C came during a partition. }
+    advice:
+    - Repeat the run with the command after `rerun:`. A hunt [goes on](hunting.md#stop-and-resume) with `--resume`.
+
+- heading: What clients saw
+  sections:
+  - name: linearizable
+    summary: One order of all operations explains every response, and respects real time.
+    meaning: >-
+      A write of `v2` is acknowledged, and a read that begins afterwards returns the older `v1`. No single copy of the data could have given
+      both answers, so the check fails. It also fails if two compare-and-swaps replace the same value, or if a read returns the value of a
+      write that was refused. An operation with an unknown outcome may take effect at any later time, or never.
+    example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
+    advice:
+    - Read the operations of the proof from the top, and note which node gave the last answer.
+    - Find that node in the timeline. If it was a deposed leader, look at how the store confirms its leadership before a read.
+    - If the store does not promise linearizable reads, say so [in its store file](verdicts.md#what-a-store-file-allows).
+    - If the search gave up, the check is inconclusive. Give it more steps with `chaos check RUN --budget STEPS`.
+  - name: linearizable_writes
+    summary: The writes alone are linearizable, in a store that allows stale reads or lost updates.
+    meaning: >-
+      A store may return old values, and still has to put its writes into one order. So this check leaves out the reads that may be stale,
+      and checks the other operations like [`linearizable`](#linearizable).
+    example: { record: nats/lost-updates, about: NATS rejected a compare-and-swap during a change of its leader and stored it all the same. }
+    advice:
+    - Read the proof. Stale reads do not explain it, so treat it as a bug in the path of writes, and [report it](reporting.md).
+  - name: monotonic_reads
+    summary: No client reads an older value at a node than it has read there before.
+    meaning: >-
+      ZooKeeper and NATS may answer from a node that lags. But one client that stays with one node must not see time go back: after it has
+      read `v2`, it must not get `v1`.
+    example:
+      record: zookeeper/old-reads
+      alter: { file: history.jsonl, from: '"value":"v34","time":519928407', to: '"value":"v15","time":519928407' }
+      about: In a run of ZooKeeper, the value of one read was replaced by an earlier one.
+    advice:
+    - Look in the timeline whether the node restarted or got a snapshot between the two reads, and read its log at that time.
+  - name: lost_writes
+    summary: The final reads return every acknowledged write that was not overwritten.
+    meaning: >-
+      A client writes `v2` and gets an acknowledgement. After all faults are healed, every key is read once more, and this one has the older
+      `v1`, or no value. No later write explains that, so the store has lost an acknowledged write.
+    example:
+      record: etcd/early-acknowledgement
+      about: A single etcd 3.4.16 acknowledged writes while its sync was stalled. Then the power was cut.
+    advice:
+    - Compare the time of the first lost write with the faults in the timeline.
+    - After a power loss, look for an acknowledgement before the sync. After a failover, look for one before a majority had the write.
+    - If the store may lose writes with these settings, say so [in its store file](verdicts.md#what-a-store-file-allows).
+  - name: index_order
+    summary: The indexes in the responses agree with what clients saw.
+    meaning: >-
+      Many stores return a log index or a revision with each response. A write is acknowledged with index 1404, and a read that begins later
+      answers from index 1294. The check then fails, even if both concern different keys, so it finds stale state that the values alone hide.
+    example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
+    advice:
+    - Run `chaos check RUN --evidence history`. If that finds a violation too, report that proof, because it needs no trust in indexes.
+    - For your own store, make sure that the field which you return as the index really orders all writes.
+  - name: integrity
+    summary: Every value that was read is intact, and had been written to its key.
+    meaning: >-
+      Each value carries a checksum and the number of its key. So a value that is truncated, altered, or stored under another key is noticed
+      when it is read.
+    example: { record: redis/failed-sync, about: A sync of Redis failed and the power was cut later. }
+    advice:
+    - Look in the timeline for a disk fault at the node that returned the value, and check whether the store verifies checksums of its files.
+    - If the check is inconclusive with your own store, its client may take an error page for a value. Run `chaos doctor FILE`.
+  - name: adapter
+    summary: No violation rests on an answer that the client of a store file may have misread.
+    meaning: >-
+      Your store file says that HTTP 503 means "not executed", but a later read returns the value of such a write. Either the store or your
+      rule is wrong, and the history cannot tell which. So the run is inconclusive, and this check quotes the rule.
+    example: { record: tiny/lying-error, about: A small test store answered with an error and applied the write all the same. }
+    advice:
+    - If the store may execute a request that it answers in this way, give that rule an unknown outcome.
+    - If the rule is right, [write `trust_errors` into the store file](verdicts.md#trust-the-adapter). The finding is then a violation.
+  - name: watches
+    summary: A watch reports every change once, in order and without gaps.
+    meaning: >-
+      A client watches all keys, and resumes at another node when its stream breaks. The check fails if it misses a change, gets one twice,
+      or gets one that other clients contradict. If it has not received every write by the end of the run, that is a liveness violation.
+    example:
+      record: etcd/early-acknowledgement
+      about: A single etcd 3.4.16 acknowledged writes while its sync was stalled. Then the power was cut.
+    advice:
+    - If [`lost_writes`](#lost_writes) has failed too, begin there, because a lost write also contradicts a watch.
+    - Otherwise look whether the watch had just moved to another node, and whether that node was installing a snapshot.
+  - name: scans
+    summary: A scan returns the keys that it asked for, in order, as they were at one moment.
+    meaning: >-
+      A client reads all keys page by page, each page at another node. The check fails if the result lacks a key, mixes two moments, or is
+      older than a write that was acknowledged before the scan began. A scan that may be stale still has to show one moment.
+    example:
+      record: etcd/early-acknowledgement
+      about: A single etcd 3.4.16 acknowledged writes while its sync was stalled. Then the power was cut.
+    advice:
+    - If [`linearizable`](#linearizable) has failed too, begin there. Otherwise the bug is likely in range reads or in their paging.
+  - name: exactly_once
+    summary: A write that is sent again in a session takes effect once.
+    meaning: >-
+      A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
+      its first response. The check also fails if a session vanishes although it was neither closed nor evicted.
+    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    advice:
+    - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
+  - name: operator_answers
+    summary: The answers to membership changes, transfers and snapshots are true.
+    meaning: >-
+      The reference store answers that a member was added, and a later list of members lacks it. The check also fails if a refused request
+      takes effect, if the store accepts what it must refuse, or if two lists of one configuration differ.
+    example: { bug: M19, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    advice:
+    - Find the two answers in `answers.jsonl` of the run folder, and look for a restart or a change of the leader between them.
+
+- heading: Locks and transactions
+  sections:
+  - name: mutual_exclusion
+    summary: No lock has two holders at once.
+    meaning: >-
+      One owner gets a lock for 2 s, and another gets the same lock 1 s later, before the first has released it. Both now believe that they
+      hold it. An owner counts as [a holder](locks.md#who-holds-a-lock) only for the time in which it can be sure of that.
+    example: { record: etcd/lease-drift, about: The clock of the leader of etcd ran three times as fast and its manual allows the result. }
+    advice:
+    - Look for a clock fault or a failover between the two grants. Many stores [allow a second holder](locks.md#allowed-anomalies) then.
+    - If two holders would do harm in your application, let the protected resource check a fencing token.
+  - name: fencing_tokens
+    summary: Each grant of a lock has a greater token than all earlier grants.
+    meaning: >-
+      A resource refuses a holder whose token is lower than one that it has seen. That protects it only if tokens grow. The check fails if a
+      grant has no greater token than one that was complete before it was requested.
+    example:
+      record: etcd/locks-and-transactions
+      alter: { file: locks.jsonl, from: '"token":', to: '"token":99' }
+      about: In a run of etcd, the token of the first grant was raised.
+    advice:
+    - Look for a failover or a restart between the two grants, in which the store may have lost its counter.
+  - name: lock_expiry
+    summary: A lock is free in time after its TTL or its release.
+    meaning: >-
+      An owner abandons a lock with a TTL of 4 s, and 6 s later the store still refuses it to others. That is a liveness violation. An
+      election or an outage [extends the deadline](locks.md#when-a-lock-has-to-be-free).
+    example: { record: etcd/lease-jump, about: The clock of etcd 3.4.23 jumped back by 10 s. }
+    advice:
+    - Look for a clock fault. A store that measures a TTL by the wall clock keeps locks too long after a jump back.
+    - If the store only removes expired locks now and then, raise `locks.grace` in its store file.
+  - name: isolation
+    summary: The transactions satisfy the model of isolation that the store promises.
+    meaning: >-
+      Two transactions each read a list that the other appends to, and neither sees the other's append. Each must then come before the other,
+      so no serial order exists. The check finds such cycles, and names the anomaly. One that the store's isolation level permits is an
+      allowed anomaly.
+    example: { record: postgres/write-skew, about: PostgreSQL ran at an isolation level that permits write skew. }
+    advice:
+    - Open the report, which draws the transactions of the cycle and the dependencies between them.
+    - To try another model on the same run, use `chaos check RUN --isolation MODEL`. [Transactions](transactions.md#checks) has the rules.
+  - name: lost_appends
+    summary: The final reads return every append of an acknowledged transaction.
+    meaning: >-
+      A transaction appends to a list and commits, and at the end the list lacks that element. Weak models of isolation do not forbid this,
+      so it has a check of its own.
+    example: { record: redis/appends-lost, about: Redis acknowledged appends at a primary that was then replaced and its manual allows the loss. }
+    advice:
+    - Go on as for [`lost_writes`](#lost_writes), and compare the time of the first lost append with the faults in the timeline.
+
+- heading: What nodes reported
+  sections:
+  - name: one_leader_per_term
+    summary: No two nodes lead in the same term.
+    meaning: >-
+      Nodes are polled for their role and their term. Two leaders at once are normal while the older one is cut off, but their terms differ.
+      With the same term, both may commit different entries at one index.
+    example: { bug: M27, scenario: leader-kill, flags: --rate 100, seed: 1 }
+    advice:
+    - Look whether a voter restarted during that election. Its vote has to be on disk before it is sent.
+    - For your own store, make sure that `status` returns the role and the term of the same moment.
+  - name: log_matching
+    summary: Two logs that hold the same entry agree on everything before it.
+    meaning: >-
+      Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
+      comparing the previous one, or has kept a part of its log that conflicts with its leader's.
+    example: { bug: M09, scenario: episodes, flags: --generator 3, seed: 1 }
+    advice:
+    - Look at what the follower did with its log after the last change of the leader, or when it installed a snapshot.
+  - name: leader_completeness
+    summary: A leader has every entry that was committed in an earlier term.
+    meaning: >-
+      An entry is committed, and a node without it wins a later election. That leader will overwrite the entry on the other nodes. The check
+      also fails if any node replaces a committed entry.
+    example: { record: raft/early-acknowledgement, about: The reference store ran with a planted bug that acknowledges too early. }
+    advice:
+    - Either the entry was not on the disks of a majority, or a voter did not compare logs. Look at who voted, and what each had stored.
+  - name: monotonic
+    summary: The term, the vote and the indexes of a node do not go back.
+    meaning: >-
+      A node reports term 7, and later term 6. The check also fails if a commit index or an applied index decreases while the node keeps
+      running, if a node changes its vote within a term, or if a leader loses entries of its log.
+    example: { bug: M04, scenario: torn-connections, flags: --rate 100, seed: 1 }
+    advice:
+    - Look whether the node restarted between the two samples. If so, it had not synced what it reported. If not, read its log at that time.
+  - name: applied_within_commit
+    summary: A node applies only committed entries.
+    meaning: >-
+      A node reports that it has applied entry 120, and that 110 is committed. The entries in between may still be replaced, although clients
+      can already see their effect.
+    example:
+      record: raft/damage-repaired
+      alter: { file: timeline.json, from: '"applied":', to: '"applied":99' }
+      about: In a run of the reference store, the applied index of one sample was raised.
+    advice:
+    - Make sure that the node reports both indexes of the same moment. If it does, look at how it sets them after a restart or a snapshot.
+  - name: same_state
+    summary: Nodes that have applied the same entries have the same data.
+    meaning: >-
+      Two nodes report the same applied index, and different digests of their data. So one has skipped an entry, applied one twice, or
+      loaded a wrong snapshot. Clients notice that only once they read the affected key at that node.
+    example: { record: zookeeper/interrupted-sync, about: A follower of ZooKeeper 3.8.0 was interrupted while it caught up with its leader. }
+    advice:
+    - Find the node whose digest differs from the majority's, and read its log from its last restart or snapshot on.
+    - For your own store, a digest has to depend on the data alone. `chaos doctor FILE` tries that.
+  - name: damage_noticed
+    summary: A node that reads corrupted data reports that.
+    meaning: >-
+      A fault flips a bit in the files of a node, and the node starts on them as if nothing had happened. It may now serve wrong data, or
+      vote with a log that lacks committed entries.
+    example:
+      record: raft/damage-repaired
+      alter: { file: facts.json, from: '"unreported_damage": [', to: '"unreported_damage": ["n3"' }
+      about: In a run of the reference store, the node's report of its damage was removed.
+    advice:
+    - Read the evidence of the fault in the report, which names the damaged file. Check whether a checksum covers that part of it.
+  - name: online
+    summary: No violation has stopped the run early.
+    meaning: >-
+      Responses and samples are checked while the load runs. The first violation that nothing can excuse
+      [stops the run](checks.md#stop-at-the-first-violation), and pauses all nodes, so their files stay as they were. This check only says
+      that the run was stopped, and why.
+    example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
+    advice:
+    - Look up the check that its sentence names, or the other one that has failed. The data and logs of the nodes are in `nodes` of the run folder.
+    - To see what else would have gone wrong, repeat the run with `--keep-going`.
+
+- heading: Liveness
+  sections:
+  - name: no_crashes
+    summary: No node exits by itself, and each one starts again after its fault.
+    meaning: >-
+      A node is killed, and at its restart it exits with an error. The check also fails if a node exits while it runs, or does not get ready
+      in time. An exit after a disk error, or after the removal of that member, is no crash.
+    example: { record: zookeeper/empty-log, about: ZooKeeper 3.8.0 was stopped just after it had created a log file. }
+    advice:
+    - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
+    - If the node was only slow to start, raise `node.starts_within` in the store file.
+  - name: crash_states
+    summary: A node starts on whatever a power cut could leave of its files, and has its acknowledged writes.
+    meaning: >-
+      During the run, the files of a node are copied at many moments, each with what was not synced yet. Afterwards the node is started on
+      these [crash states](crash-states.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
+      write, that is a violation.
+    example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd. }
+    advice:
+    - Repeat it with the `chaos replay` command in the verdict, which depends on no timing.
+    - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the operation before which the power was cut.
+  - name: recovers_within
+    summary: Writes are acknowledged in time, as long as a majority is up and connected.
+    meaning: >-
+      The leader is killed, and the two other nodes can reach each other. If no write is acknowledged within the deadline, the check fails,
+      even though the fault is still in force. It also fails if the store barely works: fewer than ten writes succeed in a whole deadline,
+      while ten others hang. Time [without a majority](liveness.md#the-same-majority) does not count.
+    example: { record: galera/slow-leave, about: A node of Galera left the cluster while the links were slow. }
+    advice:
+    - Look in the timeline whether writes ever came back. If not, read the last error in the verdict, and the logs of the nodes.
+    - "If the store was only slow, write a longer deadline into the scenario, such as `checks: { recovers_within: 30s }`."
+    - To try a deadline without a new run, use `chaos check RUN --recovers-within 30s`.
+  - name: serves_clients
+    summary: Reads, transactions, locks, scans, watches and sessions get answers in time.
+    meaning: >-
+      Writes succeed again after an election, but every read hangs. The check fails if one kind of request gets no answer from any node for
+      a whole deadline, while a majority is up and connected. The deadline is that of [`recovers_within`](#recovers_within).
+    example: { record: galera/slow-leave, about: A node of Galera left the cluster while the links were slow. }
+    advice:
+    - If `recovers_within` has failed too, begin there. Otherwise look at what this kind of request waits for in the store.
+    - If the store was only slow, raise `recovers_within`.
+  - name: nodes_serve
+    summary: Each healthy node answers its own clients in time.
+    meaning: >-
+      The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to go on giving the kinds
+      of answers that all nodes gave before the first fault. The deadline is that of [`recovers_within`](#recovers_within).
+    example: { record: postgres/clock-jump, about: After a jump of its clock a former primary of PostgreSQL was not demoted. }
+    advice:
+    - Read the log of the node that the verdict names, from the end of its last fault on.
+    - If the node was only slow, raise `recovers_within`.
+  - name: serves_again
+    summary: After the load, the cluster takes a write, and each node shows each service.
+    meaning: >-
+      All faults are healed, and the load has ended. Now `chaos` makes one more write, and asks each node for
+      [each service](liveness.md#each-node-shows-each-service), such as a read, a watch, or taking over as the leader. The check fails if
+      the write or one of these does not succeed. It finds a node that stays broken although the load did not need it.
+    example: { record: zookeeper/empty-log, about: A node of ZooKeeper 3.8.0 did not start again after a fault. }
+    advice:
+    - If [`no_crashes`](#no_crashes) has failed too, begin there, because a node that is down cannot serve.
+    - Otherwise read the log of the node that the verdict names, and look for its last error.
+    - If the node was only slow, raise both `recovers_within` and `converges` under `checks` in the scenario.
+  - name: requests_finish
+    summary: Leadership transfers, snapshots and membership changes finish in time.
+    meaning: >-
+      A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
+      are healthy.
+    example: { bug: H29, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    advice:
+    - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
+    - If the store was only slow, raise `recovers_within` or `converges`.
+  - name: catches_up
+    summary: Each healthy node applies in time what the others have applied.
+    meaning: >-
+      A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster now
+      tolerates one failure fewer. The check also fails if two nodes go on leading a store that may roll data back.
+    example: { record: postgres/slow-start, about: Patroni exited at its start and so its standby stayed behind. }
+    advice:
+    - Read the logs of that node and of the leader, and look for a transfer of a snapshot that fails or never begins.
+    - If the node was only slow, raise `converges`, or lower the rate of the load.
+  - name: converges
+    summary: After the load, all nodes reach the same state in time.
+    meaning: >-
+      All faults are healed and nothing is written any more, but one node still has other data than the rest. Nodes are compared by their
+      indexes and digests if they report any, and otherwise by reading each key at each node.
+    example: { record: nats/slow-rollback, about: A replica of NATS returned after a partition and stayed behind the others. }
+    advice:
+    - Read the log of the node that differs. If it was still catching up, raise `converges` under `checks` in the scenario.
+  - name: elections_end
+    summary: A leader stays as long as nothing changes.
+    meaning: >-
+      No fault begins or ends, and still the nodes keep replacing their leader for a whole deadline. Each leader lasts less than a quarter of
+      that deadline. Some writes may succeed in between, so [`recovers_within`](#recovers_within) can miss this.
+    advice:
+    - Look in the timeline which node begins each election, and read in its log why.
+    - Compare the election timeout of the store with the delays of its links and disks.
+  - name: latency
+    summary: Response times stay within the limits that the scenario names.
+    meaning: >-
+      The scenario demands a p99 of 50 ms, and an election keeps more than one operation in a hundred waiting for longer. That is a liveness
+      violation. An operation that did not succeed counts as infinitely slow.
+    example:
+      about: The leader of the reference store was killed in a simulated run.
+      simulated: >-
+        { name: fast, duration: 20s, workload: { rate: 100/s }, checks: { latency: { p99: 50ms } },
+          faults: [kill: { target: leader, at: 5s, for: 2s }] }
+    advice:
+    - See in the timeline whether the slow operations belong to a fault. [The limit](checks.md#latency) covers the whole load, also during faults.
+    - If the check is inconclusive for lack of operations, make the run longer, or limit a lower percentile.
+
+- heading: Whether the run was a test
+  sections:
+  - name: faults_effective
+    summary: The faults have measurably taken effect, and were healed.
+    meaning: >-
+      A partition that no traffic crosses tests nothing. So each fault has to [prove its effect](faults.md#how-a-fault-is-proven). If it does
+      not, the run is inconclusive. In drawn episodes, a share of the faults is enough.
+    example: { record: etcd/fault-without-effect, about: The only fault waited for a term that never came. }
+    advice:
+    - Read the evidence of the fault in the report, and change its target, its time or its length.
+    - If some faults are expected to miss, lower `checks.effective_faults`.
+  - name: traffic
+    summary: The clients have done enough to notice a failure.
+    meaning: >-
+      A run with few operations passes almost any store. So it is inconclusive with fewer than 100 acknowledged operations, with fewer than ten
+      acknowledged writes before or after the faults, or if no read could have shown a lost write.
+    example: { record: etcd/thin-load, about: The load on etcd was too light. }
+    advice:
+    - Raise `rate` or `duration`, and leave time before the first fault and after the last one.
+    - "If no read could have shown a loss, add `fresh_keys: 50%` to the workload. These keys are never overwritten."
+  - name: history
+    summary: The recorded events form a valid history.
+    meaning: >-
+      Each completion needs its invocation, and a process has only one operation open at a time. Events that break these rules cannot be
+      checked, so the run is inconclusive. This says nothing about the store.
+    example:
+      record: etcd/short-store-file
+      alter: { file: history.jsonl, from: '"type":"invoke"', to: '"type":"ok"' }
+      about: In a run of etcd, an invocation was turned into a completion.
+    advice:
+    - If the history is from your own tool, mend the event that the message names. [History files](../checker/docs/history-files.md) has the format.
+    - If `chaos` has recorded it and nobody has edited it, that is [a bug of Whitewater](reporting.md#if-whitewater-is-wrong).
+  - name: complete
+    summary: No file of the record is missing or truncated.
+    meaning: >-
+      A history ends in the middle of an event, because its writer was killed or a copy was cut short. What is there is checked, and a
+      violation in it counts. But the missing part might have shown one, so there is no pass.
+    example:
+      record: etcd/short-store-file
+      truncate: history.jsonl
+      about: The history of a run of etcd was cut in half.
+    advice:
+    - Copy the run folder again, or repeat the run.
+
+- heading: Only in the simulator
+  sections:
+  - name: one_vote_per_term
+    summary: A node votes for one candidate in a term.
+    meaning: >-
+      A node votes for n1, and in the same term for n2. Both may now get a majority. The simulator sees each vote, so it reports this before
+      two leaders exist.
+    example: { bug: M05, scenario: leader-kill, flags: --rate 100, seed: 1 }
+    advice:
+    - &replay The same seed gives the same run. Read the last messages in the report, and shrink the run with `chaos shrink RUN`.
+  - name: durable_promises
+    summary: What a node acknowledges is synced, and survives its restart.
+    meaning: >-
+      A node sends its vote, or acknowledges an entry, while that is not on its disk yet. A power cut at this moment would make it break its
+      word. The check also fails if a node restarts without something that it had acknowledged.
+    example: { bug: M03, scenario: leader-kill, flags: --rate 100, seed: 1 }
+    advice: [*replay]
+  - name: committed_by_majority
+    summary: An entry is committed only when no later leader can lack it.
+    meaning: >-
+      A leader commits an entry that is on too few disks. The nodes without it could then elect one of their own, which would overwrite it.
+    example: { bug: M45, scenario: leader-isolated, flags: --rate 100, seed: 1 }
+    advice: [*replay]
+  - name: fresh_reads
+    summary: A linearizable read is served from a state with all entries that were committed before it.
+    meaning: >-
+      A deposed leader answers a read, while its successor has committed further entries. The check fails even if those entries did not change
+      the key that was read, and so long before a client gets a stale value.
+    example: { bug: M37, scenario: leader-isolated, flags: --rate 100, seed: 1 }
+    advice: [*replay]
+  - name: true_answers
+    summary: A write that was refused never takes effect, and no write does so twice.
+    meaning: >-
+      A deposed leader tells a client that its write was not executed, but the entry is in its log, and the next leader commits it. The client
+      may then send the write again.
+    example: { bug: M13, scenario: flapping-leader, flags: --rate 100, seed: 1 }
+    advice: [*replay]
+  - name: state_digests
+    summary: Applying the same entries gives the same state on every node.
+    meaning: >-
+      Two nodes have applied the log up to the same entry, and their data or their sessions differ. This is [`same_state`](#same_state),
+      without waiting for a sample.
+    example: { bug: M14, scenario: leader-kill, flags: --rate 100, seed: 1 }
+    advice: [*replay]
+  - name: membership
+    summary: Changes of the membership are safe, and each node uses the configuration in its log.
+    meaning: >-
+      A leader begins a change before the previous one is committed, or a node goes on using a configuration whose entry it has removed. Two
+      majorities without a common node may then exist.
+    example: { bug: M17, scenario: episodes, flags: --generator 3, seed: 1 }
+    advice: [*replay]
+  - name: log_kept
+    summary: A leader keeps the entries that follow a snapshot which it sends.
+    meaning: >-
+      A follower receives a snapshot, and meanwhile the leader compacts the entries after it. The follower then needs another snapshot, and
+      under load it may never catch up.
+    example: { bug: M58, scenario: episodes, flags: --generator 3, seed: 1 }
+    advice: [*replay]
+  - name: snapshots_taken_in
+    summary: A follower installs a snapshot of its leader, unless it has committed all entries in it.
+    meaning: >-
+      A follower refuses a snapshot because its own log is longer, although that log conflicts with the leader's. The leader sends it again
+      and again, and the follower never catches up.
+    example: { bug: M22, scenario: episodes, flags: --generator 3, seed: 1 }
+    advice: [*replay]
+  - name: message_storm
+    summary: The nodes do not flood each other with messages.
+    meaning: >-
+      Two nodes answer each other's messages without end, so simulated time hardly advances. The simulator stops such a run, as a liveness
+      violation.
+    advice:
+    - Read the last messages in the report, and find the request whose answer causes the same request again.

@@ -1,0 +1,283 @@
+//! Generates `docs/explain.md` from the texts in `docs/explain.yaml`, and from what the program prints for their examples.
+//! `UPDATE_GOLDEN=1` rewrites the page.
+
+use std::fs;
+use std::process::Command;
+
+use serde::Deserialize;
+use server::mutants::Bug;
+
+use crate::records::Unpacked;
+use crate::runs::{Scratch, chaos, printed, text};
+
+const DOCS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
+const COLUMNS: usize = 140;
+/// How many seeds an example with a planted bug may try.
+const SEEDS_MAX: u64 = 20;
+/// No store and no planted bug has failed these yet.
+const WITHOUT_EXAMPLE: [&str; 2] = ["elections_end", "message_storm"];
+
+const HEAD: &str = "# What a verdict means
+
+This page says what each verdict and each check means, shows a failure, and says what to do. `chaos explain NAME` prints one of its sections.
+The section of a check begins with what holds if the check passes. `RUN` stands for a run folder, or `latest`.
+
+Each example is what `chaos` prints for a recorded run, or for a [planted bug](simulator.md#planted-bugs) in the simulator. If no such run
+fails a check, a record was altered, and the example says so.
+
+<!-- Generated from explain.yaml: edit that, and run `UPDATE_GOLDEN=1 cargo test -p chaos explain::`. -->
+";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Group {
+    heading: String,
+    sections: Vec<Section>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Section {
+    name: String,
+    summary: String,
+    meaning: String,
+    example: Option<Example>,
+    advice: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+enum Example {
+    Recorded {
+        about: String,
+        record: String,
+        alter: Option<Replacement>,
+        truncate: Option<String>,
+    },
+    Planted {
+        bug: String,
+        scenario: String,
+        flags: String,
+        seed: u64,
+    },
+    Simulated {
+        about: String,
+        simulated: String,
+    },
+    OnProcesses {
+        about: String,
+        process: String,
+    },
+}
+
+/// Replaces the first occurrence of a text in a file of a record.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Replacement {
+    file: String,
+    from: String,
+    to: String,
+}
+
+/// All that a command prints on standard output. A verdict that is no pass has to point to its explanation.
+fn verdict(command: &mut Command) -> String {
+    let printed = text(&command.output().unwrap().stdout);
+    assert!(
+        printed.starts_with("PASS") || printed.contains("chaos explain "),
+        "{command:?}: {printed}"
+    );
+    printed
+}
+
+/// The line of a verdict that a section is about: its headline, or a check that has not passed.
+fn line_about(name: &str, verdict: &str) -> Option<String> {
+    let headline = format!("{}  ", name.to_uppercase().replace('-', " "));
+    if verdict.starts_with(&headline) {
+        return verdict.lines().next().map(str::to_owned);
+    }
+    let is_about = |words: &Vec<&str>| match &words[..] {
+        ["pass" | "skipped", ..] => false,
+        [_, "online:", .., last] if name != "online" => *last == name,
+        [_, check, ..] => check.trim_end_matches(':') == name,
+        _ => false,
+    };
+    // The list of all checks is the last part that names them.
+    let lines = verdict
+        .lines()
+        .rev()
+        .map(|line| Vec::from_iter(line.split_whitespace()));
+    let words = lines.into_iter().find(is_about)?;
+    Some(format!(
+        "{}  {}: {}",
+        words[0],
+        words[1].trim_end_matches(':'),
+        words[2..].join(" ")
+    ))
+}
+
+impl Example {
+    /// What has happened, and the line that the program prints about it.
+    fn shown(&self, name: &str) -> (String, String) {
+        let run = |scenario: &str, flags: &[&str]| {
+            let scratch = Scratch::new();
+            let mut command = chaos(&["run", &scratch.write(scenario), "--verbose", "--seed", "1"]);
+            verdict(command.args(flags).current_dir(&scratch.folder))
+        };
+        let (about, printed) = match self {
+            Example::Recorded {
+                about,
+                record,
+                alter,
+                truncate,
+            } => {
+                let run = Unpacked::of(record);
+                if let Some(Replacement { file, from, to }) = alter {
+                    run.edit(file, |text| text.replacen(from, to, 1));
+                }
+                if let Some(file) = truncate {
+                    run.edit(file, |text| text[..text.len() / 2].to_owned());
+                }
+                (about, verdict(&mut run.check()))
+            }
+            Example::Planted {
+                bug,
+                scenario,
+                flags,
+                seed,
+            } => return planted(name, bug, scenario, flags, *seed),
+            Example::Simulated { about, simulated } => (about, run(simulated, &["--engine", "sim"])),
+            Example::OnProcesses { about, process } => (about, run(process, &[])),
+        };
+        let line = line_about(name, &printed)
+            .unwrap_or_else(|| panic!("the example of {name} shows no failure:\n{printed}"));
+        (about.clone(), line)
+    }
+}
+
+fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) -> (String, String) {
+    let fails = |seed: u64| {
+        let scratch = Scratch::new();
+        let mut command = chaos(&[
+            "run",
+            scenario,
+            "--engine",
+            "sim",
+            "--verbose",
+            "--seed",
+            &seed.to_string(),
+        ]);
+        command.args(flags.split(' ')).env("WHITEWATER_MUTANT", bug);
+        let line = line_about(name, &verdict(command.current_dir(&scratch.folder)))?;
+        Some(line).filter(|line| !line.starts_with("inconclusive"))
+    };
+    let line = (first_seed..first_seed + SEEDS_MAX).find_map(fails);
+    let description = Bug::all().find(|one| one.id() == bug).unwrap().description();
+    (
+        format!("The reference store ran with the planted bug {bug}. {description}."),
+        line.unwrap_or_else(|| panic!("{bug} does not fail {name} in {scenario}; name another seed or bug")),
+    )
+}
+
+/// A text in lines that fit, of which all but the first begin with `indent`.
+fn wrapped(text: &str, indent: &str) -> String {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        let line = lines.last_mut().unwrap();
+        if line.is_empty() {
+            *line += word;
+        } else if line.chars().count() + word.chars().count() < COLUMNS {
+            *line += &format!(" {word}");
+        } else {
+            lines.push(format!("{indent}{word}"));
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
+impl Section {
+    fn markdown(&self) -> String {
+        assert_eq!(
+            self.example.is_none(),
+            WITHOUT_EXAMPLE.contains(&&*self.name),
+            "{}",
+            self.name
+        );
+        let example = match self.example.as_ref().map(|example| example.shown(&self.name)) {
+            Some((about, line)) => {
+                format!(
+                    "{}\n```\n{}```\n",
+                    wrapped(&format!("**Example.** {about}"), ""),
+                    wrapped(&line, "  ")
+                )
+            }
+            None => {
+                "**Example.** No run of a store or of a planted bug is known to have failed this check.\n"
+                    .to_owned()
+            }
+        };
+        let advice = self.advice.iter().map(|item| wrapped(&format!("* {item}"), "  "));
+        format!(
+            "\n### {}\n\n{}\n{}\n{example}\n**What to do**\n\n{}",
+            self.name,
+            wrapped(&self.summary, ""),
+            wrapped(&self.meaning, ""),
+            String::from_iter(advice)
+        )
+    }
+}
+
+#[test]
+fn the_page_shows_what_the_program_prints_for_each_example() {
+    let groups: Vec<Group> =
+        serde_yaml::from_slice(&fs::read(format!("{DOCS}/explain.yaml")).unwrap()).unwrap();
+    let mut page = HEAD.to_owned();
+    for group in groups {
+        page += &format!("\n## {}\n", group.heading);
+        page.extend(group.sections.iter().map(Section::markdown));
+    }
+    let path = format!("{DOCS}/explain.md");
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        fs::write(&path, &page).unwrap();
+    }
+    assert!(
+        fs::read_to_string(&path).unwrap() == page,
+        "{path} differs from its texts and examples; if that is meant, run with UPDATE_GOLDEN=1"
+    );
+}
+
+#[test]
+fn every_output_of_a_failed_run_names_a_command_that_explains_it() {
+    let scratch = Scratch::new();
+    let file = |name: &str| scratch.folder.path().join(name).display().to_string();
+    let scenario = scratch.write("name: stale\nduration: 3s\nworkload: { reads: serializable }\n");
+    let flags = [
+        "--engine",
+        "sim",
+        "--seed",
+        "1",
+        "--junit",
+        &file("junit.xml"),
+        "--summary",
+        &file("summary.md"),
+    ];
+    let terminal = printed(&scratch.run(&scenario, &flags), 1);
+    let history = scratch.out().join("history.jsonl");
+    let of_history = printed(&chaos(&["check"]).arg(history).output().unwrap(), 1);
+    let files = [
+        file("junit.xml").into(),
+        file("summary.md").into(),
+        scratch.out().join("report.html"),
+    ];
+    let outputs = files.iter().map(|file| fs::read_to_string(file).unwrap());
+    for output in outputs.chain([terminal, of_history]) {
+        let (_, rest) = output
+            .split_once("chaos explain ")
+            .unwrap_or_else(|| panic!("{output}"));
+        let names = Vec::from_iter(rest.split(['\n', '`', '<']).next().unwrap().split(' '));
+        let explained = printed(&chaos(&["explain"]).args(&names).output().unwrap(), 0);
+        assert!(
+            explained.starts_with("linearizable\n") && explained.contains("What to do"),
+            "{explained}"
+        );
+    }
+}
