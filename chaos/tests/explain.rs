@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use serde::Deserialize;
-use server::mutants::Bug;
+use server::simulation::Bug;
 
 use crate::records::Unpacked;
 use crate::runs::{Scratch, chaos, printed, text};
