@@ -209,11 +209,13 @@ packages() {
     ' install "${missing[@]}" >/dev/null
 }
 
+find_conda() { type -P micromamba || type -P mamba || type -P conda; }
+
 # conda_tool 'PROGRAM…' PACKAGE=VERSION…: puts these programs of conda-forge first in `PATH`, without the others that come with them.
 conda_tool() {
     local prefix=$tools/conda/${2/=/-} conda program
     if [ ! -d "$prefix/selected" ]; then
-        conda=$(type -P micromamba || type -P mamba || type -P conda) || fail "install micromamba, which installs ${*:2} from conda-forge"
+        conda=$(find_conda) || fail "install micromamba, which installs ${*:2} from conda-forge"
         echo "installing ${*:2}"
         rm -rf "$prefix"
         CONDA_PKGS_DIRS=$scratch/conda "$conda" create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "${@:2}"
@@ -224,6 +226,17 @@ conda_tool() {
         [ -L "$prefix/selected/$program" ] || ln -s "../bin/$program" "$prefix/selected"
     done
     PATH=$prefix/selected:$PATH
+}
+
+# rust_tool NAME VERSION: puts a program first in `PATH`. conda-forge has it prebuilt; on a machine without conda, Cargo builds it once.
+rust_tool() {
+    if find_conda >/dev/null; then
+        conda_tool "$1" "$1=$2"
+        return
+    fi
+    local prefix=$tools/cargo/$1-$2
+    [ -x "$prefix/bin/$1" ] || cargo install --locked --debug --root "$prefix" --target-dir "$scratch/cargo" "$1@$2"
+    PATH=$prefix/bin:$PATH
 }
 
 # python_tool NAME VERSION
@@ -282,6 +295,79 @@ install_toxiproxy() {
     private_go install github.com/Shopify/toxiproxy/v2/cmd/server@v2.11.0
     mv "$tools/bin/server" "$tools/bin/toxiproxy-server"
 }
+
+install_mdbook() { rust_tool mdbook 0.5.2; }
+
+install_actionlint() {
+    local version=1.7.12
+    if find_conda >/dev/null; then
+        conda_tool actionlint "actionlint=$version"
+    else
+        [ -x "$tools/bin/actionlint" ] || private_go install "github.com/rhysd/actionlint/cmd/actionlint@v$version"
+    fi
+}
+
+# deny CHECK…: runs these checks of `cargo deny` on the crates of all packages.
+deny() {
+    rust_tool cargo-deny 0.19.0
+    cargo-deny --workspace --locked check --config .cargo/deny.toml "$@"
+}
+
+# Prints a page as Chromium has built it, after its scripts have run. The browser can reach no other machine.
+page_in_browser() {
+    local as_root=()
+    [ "$(id -u)" -ne 0 ] || as_root=(--no-sandbox)
+    chromium --headless "${as_root[@]}" --disable-gpu --disable-background-networking --disable-component-update --disable-sync \
+        --no-first-run --host-resolver-rules='MAP * ~NOTFOUND' --user-data-dir="$scratch/chromium" --virtual-time-budget=5000 \
+        --dump-dom "$1" 2>/dev/null
+}
+
+# debian_root FOLDER [PACKAGE…]: makes the root of a container, with nothing but these packages and those on which they depend.
+debian_root() {
+    local downloads package
+    mkdir -p "$1"
+    [ $# -gt 1 ] || return 0
+    downloads=$(mktemp -d -p "$scratch")
+    # An old list may name versions that are gone.
+    apt-get update -qq
+    # Without the status of this machine, every package counts as missing.
+    apt-get install -y -qq --download-only --no-install-recommends -o APT::Sandbox::User=root -o Dir::State::status=/dev/null \
+        -o Dir::Cache::archives="$downloads" -o Dir::Cache::pkgcache= "${@:2}" >/dev/null
+    for package in "$downloads"/*.deb; do dpkg-deb --extract "$package" "$1"; done
+}
+
+# Podman with its own mounts, so that all its files end with the script. It also works inside a privileged container.
+private_podman() {
+    mkdir -p "$scratch"/podman/{run,lib,shm}
+    # `crun` can do without control groups, but not with those of both versions in sight.
+    # shellcheck disable=SC2016 # the inner shell expands them
+    unshare --mount sh -ec '
+        mount --bind "$0/run" /run
+        mount --bind "$0/lib" /var/lib
+        mount --bind "$0/shm" /dev/shm
+        mount -t cgroup2 none /sys/fs/cgroup 2>/dev/null || [ -e /sys/fs/cgroup/cgroup.controllers ]
+        exec podman --storage-driver vfs --network-config-dir /run/networks --runtime crun --cgroup-manager cgroupfs \
+            --events-backend none "$@"
+    ' "$scratch/podman" "$@"
+}
+
+needs_containers() {
+    needs_namespaces
+    packages podman crun
+}
+
+# contained FOLDER ARGUMENTS…: `podman run` as a user without privileges and without a network. The user works in FOLDER, which is `/data`.
+# Podman's default limits are higher than a container around it may grant.
+contained() {
+    mkdir -p "$1"
+    chown -R 1001:1001 "$1"
+    private_podman run --rm --pull never --network none --cgroups disabled --user 1001:1001 --cap-drop all \
+        --security-opt no-new-privileges --security-opt apparmor=unconfined --volume "$1:/data" --workdir /data \
+        --ulimit "nofile=$(ulimit -Hn)" --ulimit nproc=4096 "${@:2}"
+}
+
+# The version in `Cargo.toml`.
+version_of_checkout() { sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml; }
 
 # Builds the tests, and with them the programs in `target/debug`, which contain the planted bugs.
 build_tests() {
