@@ -1,0 +1,1 @@
+"""What `.ci/site` needs beside mdBook."""
