@@ -4,18 +4,20 @@ on:
   push:
     branches: [main]
   pull_request:
+  # For a release.
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ci-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 75
     container:
       # Debian, whose packages the script installs. `.ci/public-api` reads the rustdoc JSON of this version of Rust.
       image: rust:1.95-bookworm
@@ -23,5 +25,17 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+        with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+      - uses: actions/upload-artifact@v4
+        with: { name: manual, path: target/manual, if-no-files-found: error }
+
+  advisories:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: .ci/advisories
