@@ -108,6 +108,14 @@ etcd/fault-without-effect.tar.gz:
       no_crashes, traffic, recovers_within, serves_clients, nodes_serve, catches_up, elections_end, serves_again]
     skipped: [log_matching, leader_completeness, applied_within_commit]
 
+# A finding in 3.7.5: a member that loses power in its first start comes back without voters. A plain etcd does the same on these files.
+etcd/first-start-cut.tar.gz:
+  exit_code: 3
+  checks:
+    liveness: [crash_states]
+    pass: [linearizable, lost_writes, index_order, integrity, one_leader_per_term, monotonic, converges, no_crashes, traffic, serves_again]
+    skipped: [log_matching, leader_completeness, applied_within_commit]
+
 # With `--evidence history`, all checks that need more are left out.
 etcd/history-evidence.tar.gz:
   exit_code: 0
