@@ -19,7 +19,7 @@
     meaning: >-
       No wrong answer was seen. But enough nodes were up and connected, and the store still did not serve within its deadline. Or a node
       exited although no fault had told it to.
-    example: { record: nats/slow-rollback, about: A replica of NATS returned after a partition and stayed behind the others. }
+    example: { record: nats/slow-rollback, about: A former leader of NATS stayed behind the other replicas. }
     advice:
     - Look up the check that the verdict names.
     - Open the timeline of the report. If the store never came back, read the logs of its nodes.
@@ -40,7 +40,7 @@
     meaning: >-
       The anomaly is real, and your application would see it. It is no bug of the store, because the manual allows it with the settings of
       this run. The verdict quotes the manual, and for a loss it names the fault that caused it.
-    example: { record: redis/appends-lost, about: Redis acknowledged appends at a primary that was then replaced. }
+    example: { record: redis/appends-lost, about: A single Redis without `appendonly` was killed. }
     advice:
     - If your application cannot live with it, try the [settings that prevent it](verdicts.md#what-the-built-in-stores-allow).
     - To make such a run fail, add `--strict`, or [demand a single guarantee](verdicts.md#demand-more).
@@ -83,7 +83,7 @@
     meaning: >-
       A store may return old values, and still has to put its writes into one order. So this check leaves out the reads that may be stale,
       and checks the other operations like [`linearizable`](#linearizable).
-    example: { record: nats/lost-updates, about: NATS rejected a compare-and-swap during a change of its leader and stored it all the same. }
+    example: { record: nats/lost-updates, about: In NATS 2.9.10 two swaps from the same revision both succeeded. }
     advice:
     - Read the proof. Stale reads do not explain it, so treat it as a bug in the path of writes, and [report it](reporting.md).
   - name: monotonic_reads
@@ -93,7 +93,7 @@
       read `v2`, it must not get `v1`.
     example:
       record: zookeeper/old-reads
-      alter: { file: history.jsonl, from: '"value":"v34","time":519928407', to: '"value":"v15","time":519928407' }
+      alter: { file: history.jsonl, from: '"value":"v279","time":1484360493', to: '"value":"v12","time":1484360493' }
       about: In a run of ZooKeeper, the value of one read was replaced by an earlier one.
     advice:
     - Look in the timeline whether the node restarted or got a snapshot between the two reads, and read its log at that time.
@@ -123,7 +123,7 @@
     meaning: >-
       Each value carries a checksum and the number of its key. So a value that is truncated, altered, or stored under another key is noticed
       when it is read.
-    example: { record: redis/failed-sync, about: A sync of Redis failed and the power was cut later. }
+    example: { record: redis/failed-sync, about: 'A sync of Redis failed, and the power was cut later. The scenario demands that it survives that.' }
     advice:
     - Look in the timeline for a disk fault at the node that returned the value, and check whether the store verifies checksums of its files.
     - If the check is inconclusive with your own store, its client may take an error page for a value. Run `chaos doctor FILE`.
@@ -162,7 +162,7 @@
     meaning: >-
       A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
       its first response. The check also fails if a session vanishes although it was neither closed nor evicted.
-    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    example: { bug: M44, scenario: episodes, flags: --generator 3 --evidence service, seed: 4 }
     advice:
     - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
   - name: operator_answers
@@ -170,7 +170,7 @@
     meaning: >-
       The reference store answers that a member was added, and a later list of members lacks it. The check also fails if a refused request
       takes effect, if the store accepts what it must refuse, or if two lists of one configuration differ.
-    example: { bug: M19, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    example: { bug: M19, scenario: newcomers, flags: --rate 100, seed: 1 }
     advice:
     - Find the two answers in `answers.jsonl` of the run folder, and look for a restart or a change of the leader between them.
 
@@ -181,7 +181,7 @@
     meaning: >-
       One owner gets a lock for 2 s, and another gets the same lock 1 s later, before the first has released it. Both now believe that they
       hold it. An owner counts as [a holder](locks.md#who-holds-a-lock) only for the time in which it can be sure of that.
-    example: { record: etcd/lease-drift, about: The clock of the leader of etcd ran three times as fast and its manual allows the result. }
+    example: { record: etcd/lease-drift, about: The clock of etcd's leader ran three times as fast. Its manual allows the result. }
     advice:
     - Look for a clock fault or a failover between the two grants. Many stores [allow a second holder](locks.md#allowed-anomalies) then.
     - If two holders would do harm in your application, let the protected resource check a fencing token.
@@ -220,7 +220,7 @@
     meaning: >-
       A transaction appends to a list and commits, and at the end the list lacks that element. Weak models of isolation do not forbid this,
       so it has a check of its own.
-    example: { record: redis/appends-lost, about: Redis acknowledged appends at a primary that was then replaced and its manual allows the loss. }
+    example: { record: redis/appends-lost, about: 'A single Redis without `appendonly` was killed. Its manual allows the loss.' }
     advice:
     - Go on as for [`lost_writes`](#lost_writes), and compare the time of the first lost append with the faults in the timeline.
 
@@ -240,7 +240,7 @@
     meaning: >-
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
       comparing the previous one, or has kept a part of its log that conflicts with its leader's.
-    example: { bug: M09, scenario: episodes, flags: --generator 3, seed: 1 }
+    example: { bug: M09, scenario: episodes, flags: --generator 3, seed: 4 }
     advice:
     - Look at what the follower did with its log after the last change of the leader, or when it installed a snapshot.
   - name: leader_completeness
@@ -266,7 +266,7 @@
       can already see their effect.
     example:
       record: raft/damage-repaired
-      alter: { file: timeline.json, from: '"applied":', to: '"applied":99' }
+      alter: { file: timeline.json, from: '"applied": ', to: '"applied": 99' }
       about: In a run of the reference store, the applied index of one sample was raised.
     advice:
     - Make sure that the node reports both indexes of the same moment. If it does, look at how it sets them after a restart or a snapshot.
@@ -275,7 +275,7 @@
     meaning: >-
       Two nodes report the same applied index, and different digests of their data. So one has skipped an entry, applied one twice, or
       loaded a wrong snapshot. Clients notice that only once they read the affected key at that node.
-    example: { record: zookeeper/interrupted-sync, about: A follower of ZooKeeper 3.8.0 was interrupted while it caught up with its leader. }
+    example: { record: zookeeper/interrupted-sync, about: Nodes of ZooKeeper 3.8.0 were killed in turn while followers were catching up. }
     advice:
     - Find the node whose digest differs from the majority's, and read its log from its last restart or snapshot on.
     - For your own store, a digest has to depend on the data alone. `chaos doctor FILE` tries that.
@@ -308,7 +308,7 @@
     meaning: >-
       A node is killed, and at its restart it exits with an error. The check also fails if a node exits while it runs, or does not get ready
       in time. An exit after a disk error, or after the removal of that member, is no crash.
-    example: { record: zookeeper/empty-log, about: ZooKeeper 3.8.0 was stopped just after it had created a log file. }
+    example: { record: zookeeper/empty-log, about: A follower of ZooKeeper 3.8.0 was killed just after it had created a log file. }
     advice:
     - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
     - If the node was only slow to start, raise `node.starts_within` in the store file.
@@ -318,7 +318,7 @@
       During the run, the files of a node are copied at many moments, each with what was not synced yet. Afterwards the node is started on
       these [crash states](crash-states.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
       write, that is a violation.
-    example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd. }
+    example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd 3.7.5. }
     advice:
     - Repeat it with the `chaos replay` command in the verdict, which depends on no timing.
     - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the operation before which the power was cut.
@@ -347,7 +347,7 @@
     meaning: >-
       The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to go on giving the kinds
       of answers that all nodes gave before the first fault. The deadline is that of [`recovers_within`](#recovers_within).
-    example: { record: postgres/clock-jump, about: After a jump of its clock a former primary of PostgreSQL was not demoted. }
+    example: { record: postgres/clock-jump, about: The clock of a primary of PostgreSQL jumped. It was then replaced but not demoted. }
     advice:
     - Read the log of the node that the verdict names, from the end of its last fault on.
     - If the node was only slow, raise `recovers_within`.
@@ -367,7 +367,7 @@
     meaning: >-
       A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
       are healthy.
-    example: { bug: H29, scenario: episodes, flags: --generator 3 --evidence service, seed: 1 }
+    example: { bug: H13, scenario: episodes, flags: --generator 3 --evidence service, seed: 2 }
     advice:
     - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
     - If the store was only slow, raise `recovers_within` or `converges`.
@@ -376,7 +376,7 @@
     meaning: >-
       A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster now
       tolerates one failure fewer. The check also fails if two nodes go on leading a store that may roll data back.
-    example: { record: postgres/slow-start, about: Patroni exited at its start and so its standby stayed behind. }
+    example: { record: postgres/slow-start, about: Patroni exited at its start. Its node never caught up. }
     advice:
     - Read the logs of that node and of the leader, and look for a transfer of a snapshot that fails or never begins.
     - If the node was only slow, raise `converges`, or lower the rate of the load.
@@ -385,7 +385,7 @@
     meaning: >-
       All faults are healed and nothing is written any more, but one node still has other data than the rest. Nodes are compared by their
       indexes and digests if they report any, and otherwise by reading each key at each node.
-    example: { record: nats/slow-rollback, about: A replica of NATS returned after a partition and stayed behind the others. }
+    example: { record: nats/slow-rollback, about: A former leader of NATS stayed behind the other replicas. }
     advice:
     - Read the log of the node that differs. If it was still catching up, raise `converges` under `checks` in the scenario.
   - name: elections_end
@@ -402,10 +402,10 @@
       The scenario demands a p99 of 50 ms, and an election keeps more than one operation in a hundred waiting for longer. That is a liveness
       violation. An operation that did not succeed counts as infinitely slow.
     example:
-      about: The leader of the reference store was killed in a simulated run.
+      about: The leader of the reference store was killed four times in a simulated run.
       simulated: >-
         { name: fast, duration: 20s, workload: { rate: 100/s }, checks: { latency: { p99: 50ms } },
-          faults: [kill: { target: leader, at: 5s, for: 2s }] }
+          faults: [kill: { target: leader, at: 3s, for: 2s, every: 4s, times: 4 }] }
     advice:
     - See in the timeline whether the slow operations belong to a fault. [The limit](checks.md#latency) covers the whole load, also during faults.
     - If the check is inconclusive for lack of operations, make the run longer, or limit a lower percentile.
@@ -426,7 +426,7 @@
     meaning: >-
       A run with few operations passes almost any store. So it is inconclusive with fewer than 100 acknowledged operations, with fewer than ten
       acknowledged writes before or after the faults, or if no read could have shown a lost write.
-    example: { record: etcd/thin-load, about: The load on etcd was too light. }
+    example: { record: etcd/thin-load, about: A scenario on etcd demanded more operations than its load had. }
     advice:
     - Raise `rate` or `duration`, and leave time before the first fault and after the last one.
     - "If no read could have shown a loss, add `fresh_keys: 50%` to the workload. These keys are never overwritten."
@@ -503,21 +503,21 @@
     meaning: >-
       A leader begins a change before the previous one is committed, or a node goes on using a configuration whose entry it has removed. Two
       majorities without a common node may then exist.
-    example: { bug: M17, scenario: episodes, flags: --generator 3, seed: 1 }
+    example: { bug: M17, scenario: episodes, flags: --generator 3, seed: 2 }
     advice: [*replay]
   - name: log_kept
     summary: A leader keeps the entries that follow a snapshot which it sends.
     meaning: >-
       A follower receives a snapshot, and meanwhile the leader compacts the entries after it. The follower then needs another snapshot, and
       under load it may never catch up.
-    example: { bug: M58, scenario: episodes, flags: --generator 3, seed: 1 }
+    example: { bug: M58, scenario: episodes, flags: --generator 3, seed: 2 }
     advice: [*replay]
   - name: snapshots_taken_in
     summary: A follower installs a snapshot of its leader, unless it has committed all entries in it.
     meaning: >-
       A follower refuses a snapshot because its own log is longer, although that log conflicts with the leader's. The leader sends it again
       and again, and the follower never catches up.
-    example: { bug: M22, scenario: episodes, flags: --generator 3, seed: 1 }
+    example: { bug: M22, scenario: episodes, flags: --generator 3, seed: 2 }
     advice: [*replay]
   - name: message_storm
     summary: The nodes do not flood each other with messages.

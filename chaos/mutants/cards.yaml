@@ -100,7 +100,7 @@
   source: Redis-Raft issues 17, 28 and 44
   needs: two changes of the membership in a row
   scenario: newcomers
-  checks: [membership]
+  checks: [membership, operator_answers]
 - id: M17
   out_of_reach: the known bug is one of single-server changes; with joint consensus, an early change still needs both majorities
   class: safety
@@ -115,12 +115,11 @@
   scenario: newcomers
   checks: [membership]
 - id: M19
-  out_of_reach: a node that replaces another gets a new name, and harm would need an outdated configuration as well
   class: safety
   source: RethinkDB 2.2.3, in the Jepsen analysis of its reconfigurations
   needs: a node that is removed
   scenario: newcomers
-  checks: [membership]
+  checks: [operator_answers]
 - id: M20
   class: safety
   source: CockroachDB pull request 77335

@@ -96,11 +96,17 @@ fn line_about(name: &str, verdict: &str) -> Option<String> {
         return verdict.lines().next().map(str::to_owned);
     }
     let is_about = |words: &Vec<&str>| match &words[..] {
-        ["pass" | "skipped", ..] => false,
+        [status, ..]
+            if !["violation", "liveness", "inconclusive", "allowed"].contains(&&*status.to_lowercase()) =>
+        {
+            false
+        }
         [_, "online:", .., last] if name != "online" => *last == name,
         [_, check, ..] => check.trim_end_matches(':') == name,
         _ => false,
     };
+    // A status has one word in `chaos check`.
+    let verdict = verdict.replace("liveness violation ", "liveness ");
     // The list of all checks is the last part that names them.
     let lines = verdict
         .lines()
@@ -109,7 +115,7 @@ fn line_about(name: &str, verdict: &str) -> Option<String> {
     let words = lines.into_iter().find(is_about)?;
     Some(format!(
         "{}  {}: {}",
-        words[0],
+        words[0].to_uppercase(),
         words[1].trim_end_matches(':'),
         words[2..].join(" ")
     ))
@@ -168,7 +174,7 @@ fn planted(name: &str, bug: &str, scenario: &str, flags: &str, first_seed: u64) 
         ]);
         command.args(flags.split(' ')).env("WHITEWATER_MUTANT", bug);
         let line = line_about(name, &verdict(command.current_dir(&scratch.folder)))?;
-        Some(line).filter(|line| !line.starts_with("inconclusive"))
+        Some(line).filter(|line| !line.starts_with("INCONCLUSIVE"))
     };
     let line = (first_seed..first_seed + SEEDS_MAX).find_map(fails);
     let description = Bug::all().find(|one| one.id() == bug).unwrap().description();

@@ -125,7 +125,7 @@ fn an_interrupted_run_has_a_warning_and_partial_data() {
 }
 
 #[test]
-fn only_nodes_that_the_run_has_started_are_reported_as_frozen() {
+fn only_nodes_that_the_run_has_started_are_reported_as_paused() {
     let mut run = ten_minutes();
     run.timeline.as_mut().unwrap().halt = Some(Halt {
         seen: SECOND,
@@ -133,10 +133,10 @@ fn only_nodes_that_the_run_has_started_are_reported_as_frozen() {
         sentence: "n1 and n2 lead term 7".into(),
         invariant: None,
     });
-    assert!(render(&run).contains("All nodes were frozen 1"));
+    assert!(render(&run).contains("All nodes were paused 1"));
     run.manifest.as_mut().unwrap().set_external();
     let page = render(&run);
-    assert!(page.contains("The nodes went on") && !page.contains("nodes were frozen"));
+    assert!(page.contains("The nodes went on") && !page.contains("nodes were paused"));
 }
 
 #[test]

@@ -18,6 +18,8 @@ pub(super) struct DurableState {
     maybe_truncated_from: Option<Index>,
     /// The end of the log before a fault damaged it; zero once the entries are back.
     pub(super) end_before_damage: Position,
+    /// Whether a restored backup has taken the entries up to `end_before_damage`. The disk has no trace of that.
+    is_restored: bool,
 }
 
 impl DurableState {
@@ -34,6 +36,7 @@ impl DurableState {
             highest: last,
             maybe_truncated_from: None,
             end_before_damage: Position::default(),
+            is_restored: false,
         }
     }
 
@@ -56,7 +59,7 @@ impl DurableState {
         self.highest = self.highest.max(self.last);
         // A trusted node has all committed entries again. The entries that it lost beyond that were never committed.
         if io.trusted || self.end() >= self.end_before_damage {
-            self.end_before_damage = Position::default();
+            (self.end_before_damage, self.is_restored) = (Position::default(), false);
         }
     }
 
@@ -120,7 +123,22 @@ impl DurableState {
     pub(super) fn note_damage(&self, found: &mut DurableState) {
         let before = self.end().max(self.end_before_damage);
         if found.end() < before {
-            found.end_before_damage = before;
+            (found.end_before_damage, found.is_restored) = (before, self.is_restored);
+        }
+    }
+
+    /// Like [`note_damage`](Self::note_damage), for a backup that has replaced the disk.
+    pub(super) fn note_restore(&self, found: &mut DurableState) {
+        self.note_damage(found);
+        found.is_restored = found.end() < found.end_before_damage;
+    }
+
+    /// The end of the log as far as the disk alone can tell, even after damage.
+    pub(super) fn knowable_end(&self) -> Position {
+        if self.is_restored {
+            self.end()
+        } else {
+            self.end().max(self.end_before_damage)
         }
     }
 }

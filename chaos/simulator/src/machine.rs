@@ -137,17 +137,15 @@ impl Machine {
         let mut found = DurableState::recovered(core);
         let missing = match log_damaged {
             _ if restored => {
-                self.durable.note_damage(&mut found);
+                self.durable.note_restore(&mut found);
                 None
             }
             true => {
                 self.durable.note_damage(&mut found);
                 // The node must know that entries are missing. Otherwise it would vote as if it had them.
-                let is_aware = core
-                    .suspect()
-                    .is_some_and(|suspect| suspect >= found.end_before_damage);
-                let is_unaware = found.end_before_damage > core.last() && !is_aware;
-                is_unaware.then(|| format!("entry {}, without noticing it", found.end_before_damage.index))
+                let end = self.durable.knowable_end();
+                let is_unaware = end > core.last() && core.suspect().is_none_or(|suspect| suspect < end);
+                is_unaware.then(|| format!("entry {}, without noticing it", end.index))
             }
             false => self.durable.missing_in(&found),
         };

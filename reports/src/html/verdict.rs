@@ -41,7 +41,7 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
 }
 
 pub(super) fn explain(command: &ExplainCommand) -> Markup {
-    html! { p.muted { "What this means, and what to do: " code { (command) } } }
+    html! { p.muted { "For the meaning of this verdict, and what to do, run " code { (command) } } }
 }
 
 pub(super) fn icon(tone: Tone) -> &'static str {

@@ -460,6 +460,7 @@ pub(crate) mod tests {
             "22.000 s heal pause at 20",
             "22.999 s client the read of the violation is invoked",
             "23.000 s violation n3: read → absent",
+            "help: chaos explain lost_writes",
         ];
         assert_eq!(events, expected);
     }

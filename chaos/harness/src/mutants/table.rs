@@ -269,6 +269,7 @@ mod tests {
             let starts = [
                 "Recorded ",
                 "Found by ",
+                "This repeats ",
                 "Fewer runs",
                 "False alarms: ",
                 "|",

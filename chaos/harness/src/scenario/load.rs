@@ -9,14 +9,18 @@ use reports::record::{Function, Operation};
 
 use super::model::Arguments;
 use super::{At, Pace, Scenario, Share};
+use crate::testbed::Engine;
 
 /// The load may start operations this much late: that is little compared to the effect of a fault.
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
 impl Scenario {
     /// What the operator does on its own during a load whose shape changes through `shape`.
-    pub(crate) fn operator_routine(&self, shape: &ShapeControl) -> Option<Routine> {
-        let is_busy = self.workload.operator.is_some_and(|operator| operator.value);
+    pub(crate) fn operator_routine(&self, engine: Engine, shape: &ShapeControl) -> Option<Routine> {
+        let is_busy = self
+            .workload
+            .operator
+            .map_or(engine == Engine::Sim, |operator| operator.value);
         is_busy.then(|| Routine {
             shape: shape.clone(),
             transfers: self.workload.arguments == Some(Arguments::Varied),

@@ -155,7 +155,7 @@ with_list!(with_fields_of_workloads! {
         /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
         pub sessions: Spanned<u32>,
         /// Whether an operator lists the members, asks for what must be refused, and adds, moves and removes learners that never start. Only
-        /// `raft` supports it. The default is `false`.
+        /// `raft` supports it. The default is `true` in the simulator, and `false` on processes.
         pub(crate) operator: Option<Spanned<bool>>,
         /// Whether the seed gives simulated nodes small limits, interrupts some of their starts, and may send them the load in batches. Real
         /// processes stay as they are. The default is `false`.

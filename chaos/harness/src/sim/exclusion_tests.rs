@@ -65,3 +65,19 @@ fn two_voters_do_not_survive_damage() {
                  disk: { target: n1, effect: bit-flip, offset: 2T, for: 0.5T }";
     assert_fails("{}", &format!("times: 4, steps: [{steps}]"), "converges");
 }
+
+/// No exclusion is needed here: the node stops again before its leader can tell it what the restore has taken.
+#[test]
+fn a_restored_node_that_is_damaged_at_once_need_not_know_of_the_restore() {
+    let text = format!(
+        "name: a\nduration: 20s\nfailover_time: 250ms\ncluster: {{ nodes: 5 }}\nworkload: {{ groups: {GROUPS} }}\n\
+         episodes: [{{ name: e, roles: {{ a: follower }}, steps: [\
+         backup-restore: {{ id: back, target: a, for: 4T }}, kill: {{ target: a, with: back, offset: 1T, for: 0.5T }}, \
+         disk: {{ target: a, effect: bit-flip, after: back, offset: 0.004T, for: 1T }}] }}]"
+    );
+    let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    for seed in 1..=3 {
+        let verdict = simulate(&scenario, seed, false).verdict;
+        assert_eq!(verdict.outcome, Outcome::Pass, "{seed}: {}", verdict.reason);
+    }
+}

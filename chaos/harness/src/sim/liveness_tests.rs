@@ -16,7 +16,8 @@ fn verdict(rest: &str) -> Verdict {
 }
 
 fn episode(steps: &str) -> Verdict {
-    let workload = "workload: { groups: [{ mix: { put: 1, get: 1 }, rate: 100/s, timeout: 2T }] }";
+    let workload =
+        "workload: { operator: false, groups: [{ mix: { put: 1, get: 1 }, rate: 100/s, timeout: 2T }] }";
     let roles = "roles: { old: leader, a: follower }";
     verdict(&format!(
         "{workload}\nepisodes: [{{ name: one, {roles}, steps: [{steps}] }}]"

@@ -285,7 +285,7 @@ impl Run {
             shape: monitor.load_shape().clone(),
             reads_at_every_node: scenario.checks.converges != Within::Off,
             auxiliary: scenario.workload.auxiliary_config(seed),
-            routine: scenario.operator_routine(monitor.load_shape()),
+            routine: scenario.operator_routine(Engine::Sim, monitor.load_shape()),
             varies_nodes: scenario.workload.vary_nodes == Some(true),
             stale_reads: scenario.workload.reads == Reads::Serializable,
             checks_index_order: stops.indexes && scenario.wants_fresh_answers(),

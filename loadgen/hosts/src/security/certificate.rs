@@ -13,7 +13,8 @@ pub(super) struct Certificate<'a>(X509Certificate<'a>);
 impl<'a> Certificate<'a> {
     pub(super) fn read(der: &'a [u8]) -> Option<Certificate<'a>> {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
-        Some(Certificate(certificate))
+        // A signature consists of whole bytes.
+        (certificate.signature_value.unused_bits == 0).then_some(Certificate(certificate))
     }
 
     pub(super) fn is_version_1(&self) -> bool {

@@ -312,8 +312,11 @@ mod tests {
             let mut flipped = whole.clone();
             flipped[at] ^= 0x81;
             let found = verdict(&verifier, &flipped.into(), "db.example", 2040);
-            // The tags around the signed part carry no meaning.
-            assert!(found != "accepted" || at == 0 || at == signed, "{at}");
+            // The tags outside of the signed part carry no meaning: those of the certificate, of its algorithm, and of that one's name.
+            assert!(
+                found != "accepted" || [0, signed, signed + 2].contains(&at),
+                "{at}"
+            );
         }
     }
 }

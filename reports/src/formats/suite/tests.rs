@@ -149,6 +149,7 @@ fn markdown_has_each_statement_about_a_run_once() {
             ..Suite::default()
         });
         let entries = text.lines().filter_map(|line| line.strip_prefix("- "));
+        let entries = entries.filter(|entry| !entry.starts_with("**help:**"));
         entries.map(str::to_owned).collect::<Vec<_>>()
     };
     assert!(entries(Outcome::Liveness, "converges: n1 lags", "n1 lags").is_empty());

@@ -300,6 +300,7 @@ fn a_proposal_above_the_limit_is_taken_once_nothing_is_pending() {
             cluster.node(1).core.propose(large.clone()),
             Err(Refused::Overloaded)
         );
+        cluster.poll(id(1));
         cluster.settle();
     }
 }

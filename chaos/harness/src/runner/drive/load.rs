@@ -17,7 +17,7 @@ use crate::fault::{FaultProgress, FaultRunner};
 use crate::probes::Prober;
 use crate::runner::roles::RoleTracker;
 use crate::scenario::Reads;
-use crate::testbed::{Processes, wait_for_interrupt};
+use crate::testbed::{Engine, Processes, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord};
 
 impl Driver<'_> {
@@ -204,7 +204,7 @@ impl Driver<'_> {
         };
         let (mut faults, pacer) = (self.fault_runner(), self.pacer.as_ref());
         let report = |told| self.report_fault(told);
-        let routine = scenario.operator_routine(self.monitor.load_shape());
+        let routine = scenario.operator_routine(Engine::Process, self.monitor.load_shape());
         let operator = routine.map_or_else(
             || Box::pin(std::future::pending()) as _,
             |routine| testbed.keep_operator_busy(routine),
