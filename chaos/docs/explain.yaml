@@ -230,8 +230,9 @@
     summary: No two nodes lead in the same term.
     meaning: >-
       Nodes are polled for their role and their term. Two leaders at once are normal while the older one is cut off, but their terms differ.
-      With the same term, both may commit different entries at one index.
-    example: { bug: M27, scenario: leader-kill, flags: --rate 100, seed: 1 }
+      With the same term, both may commit different entries at one index. The check also fails if a node leads the same term again after a
+      restart.
+    example: { bug: H02, scenario: episodes, flags: --generator 3, seed: 8 }
     advice:
     - Look whether a voter restarted during that election. Its vote has to be on disk before it is sent.
     - For your own store, make sure that `status` returns the role and the term of the same moment.
@@ -239,7 +240,8 @@
     summary: Two logs that hold the same entry agree on everything before it.
     meaning: >-
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
-      comparing the previous one, or has kept a part of its log that conflicts with its leader's.
+      comparing the previous one, or has kept a part of its log that conflicts with its leader's. The check also fails if two nodes apply
+      different entries at one index, as in the example.
     example: { bug: M09, scenario: episodes, flags: --generator 3, seed: 4 }
     advice:
     - Look at what the follower did with its log after the last change of the leader, or when it installed a snapshot.
@@ -361,7 +363,8 @@
     advice:
     - If [`no_crashes`](#no_crashes) has failed too, begin there, because a node that is down cannot serve.
     - Otherwise read the log of the node that the verdict names, and look for its last error.
-    - If the node was only slow, raise both `recovers_within` and `converges` under `checks` in the scenario.
+    - If the node was only slow, raise `converges` under `checks` in the scenario. For the write after the load, a built-in store has 15 s,
+      which no setting changes.
   - name: requests_finish
     summary: Leadership transfers, snapshots and membership changes finish in time.
     meaning: >-
@@ -383,7 +386,7 @@
   - name: converges
     summary: After the load, all nodes reach the same state in time.
     meaning: >-
-      All faults are healed and nothing is written any more, but one node still has other data than the rest. Nodes are compared by their
+      All faults are healed and nothing is written any more, but the data of one node still differs from that of the rest. Nodes are compared by their
       indexes and digests if they report any, and otherwise by reading each key at each node.
     example: { record: nats/slow-rollback, about: A former leader of NATS stayed behind the other replicas. }
     advice:

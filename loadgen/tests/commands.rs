@@ -26,6 +26,17 @@ fn every_command_and_flag_copes() {
         .current_dir(&folder)
         .output()
         .unwrap();
+    // What commands of the manuals read while they are parsed.
+    let readme = include_str!("../../README.md");
+    let store = readme.split("```").find_map(|block| block.strip_prefix("yaml"));
+    std::fs::create_dir(folder.path().join("workloads")).unwrap();
+    for (name, text) in [
+        ("my-store.yaml", store.unwrap()),
+        ("nightly.yaml", "key-space: 10"),
+        ("workloads/workloada", "recordcount=10\noperationcount=10"),
+    ] {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
     let agent = TcpListener::bind("127.0.0.1:0").unwrap();
     let coordinate = format!(
         "coordinate --agents {0} -- run --endpoints {0} --rate 10",

@@ -119,6 +119,7 @@ impl Collection {
     }
 }
 
+/// Allowed anomalies come last, and a missed deadline after a violation of safety, so the first finding is one that has decided.
 fn findings(verdict: &Verdict) -> Vec<Finding> {
     let found = verdict.checks.iter();
     let found = found.filter(|check| match check.status {
@@ -127,7 +128,14 @@ fn findings(verdict: &Verdict) -> Vec<Finding> {
         CheckStatus::Inconclusive => verdict.outcome < Outcome::Liveness,
         _ => true,
     });
+    let mut found = Vec::from_iter(found);
+    found.sort_by_key(|check| match check.status {
+        CheckStatus::Violation => 0,
+        CheckStatus::NotPromised => 2,
+        _ => 1,
+    });
     found
+        .into_iter()
         .map(|check| Finding {
             check: check.name.clone(),
             detail: check.detail.clone(),
@@ -280,6 +288,21 @@ mod tests {
             Some(3 * SECOND + SECOND / 2)
         );
         assert_eq!(faults[2].recovery.new_leader, None);
+    }
+
+    #[test]
+    fn the_first_finding_is_one_that_has_decided() {
+        let check = |name: &str, status| Check::new(name, status, String::new());
+        let verdict = Verdict {
+            outcome: Outcome::Liveness,
+            reason: String::new(),
+            checks: vec![
+                check("linearizable", CheckStatus::NotPromised),
+                check("nodes_serve", CheckStatus::Liveness),
+            ],
+        };
+        let names = Vec::from_iter(findings(&verdict).into_iter().map(|finding| finding.check));
+        assert_eq!(names, ["nodes_serve", "linearizable"]);
     }
 
     #[test]

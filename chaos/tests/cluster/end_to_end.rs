@@ -245,7 +245,8 @@ fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
         .find(|check| check.name == "online")
         .unwrap();
     assert!(
-        online.detail.starts_with(&halt.sentence) && online.detail.contains("this sample of a node"),
+        online.detail.starts_with(&halt.sentence)
+            && online.detail.ends_with(&format!("this violation of {invariant}")),
         "{}",
         online.detail
     );

@@ -61,7 +61,9 @@ fn property_of(check: &Check) -> Option<&'static str> {
         CheckName::LinearizableWrites => {
             "Writes take effect one after the other, and a conditional one only if its condition holds at that moment."
         }
-        CheckName::MonotonicReads => "A node never returns an older value than it has returned before.",
+        CheckName::MonotonicReads => {
+            "No client reads an older value at a node than it has read there before."
+        }
         CheckName::LostWrites => {
             "An acknowledged write is never lost: in the end, its value is there, or that of a later write."
         }
@@ -99,7 +101,9 @@ fn property_of(check: &Check) -> Option<&'static str> {
             "While enough nodes are up and connected, the store never stops acknowledging writes for longer than a time \
              limit."
         }
-        CheckName::ServesAgain => "Once all faults are over, the store acknowledges writes again.",
+        CheckName::ServesAgain => {
+            "Once all faults are over, the store acknowledges a write, and each node answers its clients."
+        }
         CheckName::ServesClients => {
             "While enough nodes are up and connected, the store never stops answering reads, scans, watches or \
              sessions for longer than a time limit."

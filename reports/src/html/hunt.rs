@@ -128,7 +128,7 @@ fn key_numbers(hunt: &Hunt) -> Markup {
         (
             "Failover time T",
             chart::or_dash(view::failover_times(hunt), |times| times),
-            "measured for each set of timeouts".to_owned(),
+            "the unit of time in episodes".to_owned(),
         ),
     ];
     html! {

@@ -4,15 +4,12 @@ use std::fmt;
 
 use record::{Check, CheckName, CheckStatus, Outcome, Verdict};
 
-/// Maximum number of checks in the command. Later ones usually follow from the first.
-const CHECKS_MAX: usize = 3;
-
 /// `chaos explain`, with the names of checks or of a verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExplainCommand(Vec<&'static str>);
 
 impl ExplainCommand {
-    /// For a verdict that these checks have decided. Names that this version does not know are left out. `None` for a pass.
+    /// For a verdict that these checks have decided, by the first whose name this version knows. `None` for a pass.
     pub fn new<'a>(
         outcome: Outcome,
         is_allowed_anomaly: bool,
@@ -31,7 +28,7 @@ impl ExplainCommand {
             .into_iter()
             .filter_map(CheckName::parse)
             .filter(|_| is_of_checks);
-        let mut topics = Vec::from_iter(known.take(CHECKS_MAX).map(CheckName::as_str));
+        let mut topics = Vec::from_iter(known.take(1).map(CheckName::as_str));
         // The section of a check says what its failure means, which is not what an inconclusive one has found.
         if topics.is_empty() || outcome == Outcome::Inconclusive {
             topics.insert(0, verdict);
@@ -80,7 +77,12 @@ mod tests {
         for (outcome, is_allowed, checks, expected) in [
             (Outcome::Pass, false, &[][..], None),
             (Outcome::Pass, true, &["lost_writes"], Some("allowed-anomaly")),
-            (Outcome::Violation, false, &["; reboot", "scans"], Some("scans")),
+            (
+                Outcome::Violation,
+                false,
+                &["; reboot", "scans", "watches"],
+                Some("scans"),
+            ),
             (
                 Outcome::Violation,
                 false,

@@ -7,6 +7,7 @@ use hosts::yaml::nearest;
 use super::usage_error;
 
 const PAGE: &str = include_str!("../../../docs/explain.md");
+const WHERE_PAGES_ARE: &str = "\nThese pages are in the repository. The package and the archive have them in share/doc/whitewater/html.\n";
 
 /// What the page says about a check or a verdict, in Markdown.
 #[derive(Debug, Clone, Copy)]
@@ -39,7 +40,11 @@ pub(super) fn main(names: &[String]) -> ExitCode {
     match found {
         Err(error) => return usage_error(error),
         Ok(found) if found.is_empty() => super::print_stdout(list()),
-        Ok(found) => super::print_stdout(Vec::from_iter(found.iter().map(Section::for_terminal)).join("\n")),
+        Ok(found) => {
+            let text = Vec::from_iter(found.iter().map(Section::for_terminal)).join("\n");
+            let has_pages = text.contains(".md)");
+            super::print_stdout(text + if has_pages { WHERE_PAGES_ARE } else { "" });
+        }
     }
     ExitCode::SUCCESS
 }

@@ -211,6 +211,12 @@ fn print(arguments: &RunArgs, cells: &[JudgedCell<'_>], folder: &Path) -> std::i
         text += &format!("{:<width$} {:<19} {result}\n", cell.scenario, cell.check);
     }
     if !arguments.json {
+        if let Some(first) = cells.iter().find(|judged| judged.cell.found > 0) {
+            text += &format!(
+                "help: chaos explain {}, or any other check above\n",
+                first.cell.check
+            );
+        }
         text += &format!("page: {}\n", folder.join(GALLERY_PAGE).display());
     }
     print_stdout(text);

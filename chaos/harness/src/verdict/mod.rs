@@ -327,7 +327,7 @@ fn integrity(run: Run<'_>, history: Option<&History>, foreign: u64) -> Check {
 fn online_check(halt: &Halt) -> Check {
     let what = match &halt.invariant {
         None => "response".to_owned(),
-        Some(check) => format!("sample of a node, which violated {check}"),
+        Some(check) => format!("violation of {check}"),
     };
     let when = match halt.frozen.saturating_sub(halt.seen) {
         0 => "at".to_owned(),

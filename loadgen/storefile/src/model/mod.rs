@@ -79,7 +79,7 @@ pub struct Definition {
     /// For some of `settings`, all values that they may have.
     #[serde(default)]
     pub allowed: BTreeMap<String, Spanned<Vec<String>>>,
-    /// The settings to which this file gives another value than the store's maker, by their names in `with`. Results name them.
+    /// The settings whose values in this file differ from the store's own defaults, by their names in `with`. Results name them.
     #[serde(default)]
     pub non_defaults: BTreeMap<String, Spanned<NonDefault>>,
     /// Placeholders that pass further settings on to the store, by the names in its own manual.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::Definition;
 use crate::Settings;
 
-/// A setting that the file gives another value than the store's maker does. It only describes the commands and files of the nodes.
+/// A setting whose value in the file differs from the store's own default. It only describes the commands and files of the nodes.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NonDefault {

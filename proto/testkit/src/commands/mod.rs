@@ -1,9 +1,10 @@
 //! Tries every command and flag of a program with broken streams, special files, endless input, ambiguous units and passwords, and
-//! in the background of a terminal.
+//! in the background of a terminal. Every command that a manual shows has to parse.
 //!
 //! Commands and flags are found in the program's `--help`, and the name of a value says what it is: `FILE`, `DIR`, `DURATION`, `BYTES`.
 //! So a new flag is covered automatically, and a new command fails the test until it has an example.
 
+mod manuals;
 mod tree;
 mod trial;
 
@@ -61,6 +62,7 @@ impl Commands<'_> {
         };
         let checked = fs::write(self.folder.join("plain"), "").and_then(|()| check.version());
         let checked = checked.and_then(|()| nodes.iter().try_for_each(|node| check.command(node)));
+        let checked = checked.and_then(|()| check.manuals());
         checked.expect("the test can use its directory");
         let named = nodes
             .iter()
@@ -106,6 +108,24 @@ impl Check<'_> {
         });
         let expected = format!("`{start}HASH)` instead of {printed:?}");
         self.expect(is_right && ended.code == Some(0), &words, &expected, &ended);
+        Ok(())
+    }
+
+    /// With `--help` behind them, the flags and values of a command are parsed, and nothing else happens. The files that it reads even
+    /// then have to be in the test's directory.
+    fn manuals(&self) -> io::Result<()> {
+        let name = Path::new(self.commands.program).file_name().unwrap_or_default();
+        let commands = manuals::commands_of(&name.to_string_lossy())?;
+        assert!(!commands.is_empty(), "no manual shows a command of {name:?}");
+        for words in commands {
+            let mut command = Command::new(self.commands.program);
+            command.args(&words).arg("--help");
+            let output = command.current_dir(self.commands.folder).output()?;
+            if !output.status.success() {
+                let error = String::from_utf8_lossy(&output.stderr);
+                (self.wrong.borrow_mut()).push(format!("a manual shows {words:?}: {error}"));
+            }
+        }
         Ok(())
     }
 

@@ -18,7 +18,7 @@ use edges::signals::Signal;
 use nix::unistd::Pid;
 use record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, drawn_seed, unix_time_ms};
 use reports::OutputFile;
-use reports::internal::{BENCH_FILE, Bench, RESULTS_PAGE, SideBySide};
+use reports::internal::{BENCH_FILE, Bench, ExplainCommand, RESULTS_PAGE, SideBySide};
 use tokio::process::Command;
 use tokio::sync::watch;
 
@@ -286,10 +286,12 @@ impl Benchmark<'_> {
             has_failures.then_some(Outcome::Error),
             is_interrupted.then_some(Outcome::Interrupted),
         ];
-        Ok(outcomes
-            .chain(own.into_iter().flatten())
-            .max()
-            .unwrap_or(Outcome::Pass))
+        let worst = outcomes.chain(own.into_iter().flatten()).max();
+        let worst = worst.unwrap_or(Outcome::Pass);
+        if let Some(command) = ExplainCommand::new(worst, false, []) {
+            print_stdout(format!("help: {command}\n"));
+        }
+        Ok(worst)
     }
 }
 

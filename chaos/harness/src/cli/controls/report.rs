@@ -143,6 +143,9 @@ impl Report {
                 text += &format!("  {cells} {note}\n");
             }
         }
+        if mismatches > 0 {
+            text += "  help: `chaos explain NAME` says what a verdict or a check means\n";
+        }
         print_stdout(format!("{text}  results: {}\n", out.display()));
         match (mismatches, not_run + self.undecided) {
             (0, _) if self.has_error => Outcome::Error,

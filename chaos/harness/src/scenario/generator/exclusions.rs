@@ -84,7 +84,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
     },
     Exclusion {
         versions: ALL,
-        what: "a restore from a backup without a restart since the copy, before the cluster is whole, or beside another fault than a transfer or a snapshot",
+        what: "a restore from a backup without a restart since the copy, before the cluster is whole, or beside any fault but a transfer or a snapshot",
         why: "only a node that has met a later start can surely tell that a copy is old",
         concerns: Capability::Copies,
         applies: |limits| limits.store.survives_damage,
@@ -160,7 +160,7 @@ pub(super) const EXCLUSIONS: &[Exclusion] = &[
     },
     Exclusion {
         versions: RELEASED,
-        what: "damage to another node than n1",
+        what: "damage to any node but n1",
         why: OLD_RULE,
         concerns: Capability::Kill,
         applies: |limits| limits.store.survives_damage,
