@@ -74,8 +74,9 @@
       write that was refused. An operation with an unknown outcome may take effect at any later time, or never.
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
-    - Read the operations of the proof from the top, and note which node gave the last answer.
-    - Find that node in the timeline. If it was a deposed leader, look at how the store confirms its leadership before a read.
+    - Open `report.html` in the run folder; for a packed run, `reports render FILE` makes it. Read the operations of the proof from the top,
+      and note which node gave the last answer.
+    - Find that node in the timeline of the page. If it was a deposed leader, look at how the store confirms its leadership before a read.
     - If the store does not promise linearizable reads, say so [in its store file](verdicts.md#what-a-store-file-allows).
     - If the search gave up, the check is inconclusive. Give it more steps with `chaos check RUN --budget STEPS`.
   - name: linearizable_writes
@@ -387,10 +388,11 @@
     summary: After the load, all nodes reach the same state in time.
     meaning: >-
       All faults are healed and nothing is written any more, but the data of one node still differs from that of the rest. Nodes are compared by their
-      indexes and digests if they report any, and otherwise by reading each key at each node.
+      indexes and digests if they report any, and otherwise by reading each key at each node. The verdict gives the index of each node,
+      and in parentheses its digest.
     example: { record: nats/slow-rollback, about: A former leader of NATS stayed behind the other replicas. }
     advice:
-    - Read the log of the node that differs. If it was still catching up, raise `converges` under `checks` in the scenario.
+    - Read the log of the node that differs, `nodes/NAME/log` in the run folder. If it was still catching up, raise `converges` under `checks` in the scenario.
   - name: elections_end
     summary: A leader stays as long as nothing changes.
     meaning: >-

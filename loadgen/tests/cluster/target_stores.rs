@@ -16,7 +16,8 @@ async fn a_cluster_of_the_reference_store_works_and_leaves_no_traces() {
     assert_eq!(cluster.nodes().len(), 3);
     assert_eq!(cluster.pids()[2].0, "n3");
     let message = cluster.description().to_string();
-    assert!(message.starts_with("whitewater 0."), "{message}");
+    let store = concat!("whitewater ", env!("CARGO_PKG_VERSION"), ",");
+    assert!(message.starts_with(store), "{message}");
     assert!(
         message.contains("3 nodes") && message.contains("synced"),
         "{message}"

@@ -28,7 +28,11 @@ impl ExplainCommand {
             .into_iter()
             .filter_map(CheckName::parse)
             .filter(|_| is_of_checks);
-        let mut topics = Vec::from_iter(known.take(1).map(CheckName::as_str));
+        let known = Vec::from_iter(known);
+        // A node that has crashed fails other checks of liveness too, and their advice is for a node that runs.
+        let crash = known.iter().find(|check| **check == CheckName::NoCrashes);
+        let check = crash.filter(|_| outcome == Outcome::Liveness).or(known.first());
+        let mut topics = Vec::from_iter(check.map(|check| check.as_str()));
         // The section of a check says what its failure means, which is not what an inconclusive one has found.
         if topics.is_empty() || outcome == Outcome::Inconclusive {
             topics.insert(0, verdict);
@@ -42,14 +46,21 @@ impl ExplainCommand {
         ExplainCommand::new(outcome_of(check), is_allowed_anomaly, [check.name.as_str()])
     }
 
-    /// For a verdict, by the first check that has its outcome.
+    /// For a verdict, by the checks that have its outcome.
     pub fn of(verdict: &Verdict) -> Option<ExplainCommand> {
-        let first = verdict
+        ExplainCommand::led_by(None, verdict)
+    }
+
+    /// The same, for an output that begins with the check `leading`.
+    pub(crate) fn led_by(leading: Option<&str>, verdict: &Verdict) -> Option<ExplainCommand> {
+        let deciding = verdict
             .checks
             .iter()
-            .find(|check| outcome_of(check) == verdict.outcome);
-        let name = first.map(|check| check.name.as_str());
-        ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), name)
+            .filter(|check| outcome_of(check) == verdict.outcome);
+        let names = leading
+            .into_iter()
+            .chain(deciding.map(|check| check.name.as_str()));
+        ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), names)
     }
 }
 
@@ -90,6 +101,13 @@ mod tests {
                 Some("violation"),
             ),
             (Outcome::Liveness, false, &[], Some("liveness-violation")),
+            (
+                Outcome::Liveness,
+                false,
+                &["converges", "no_crashes"],
+                Some("no_crashes"),
+            ),
+            (Outcome::Violation, false, &["scans", "no_crashes"], Some("scans")),
             (
                 Outcome::Inconclusive,
                 false,

@@ -124,7 +124,7 @@ impl JudgedRun<'_> {
             Some(invariant) if finding.check == CheckName::Online.as_str() => invariant,
             _ => finding.check,
         });
-        ExplainCommand::new(verdict.outcome, verdict.is_allowed_anomaly(), check)
+        ExplainCommand::led_by(check, verdict)
     }
 
     fn view_under(&self, mut headline: Headline) -> VerdictView<'_> {
