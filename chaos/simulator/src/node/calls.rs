@@ -64,6 +64,13 @@ type Respond = fn(Option<ResponseHeader>, String, ResultValue) -> Result<Respons
 /// Makes the response from the result and the name of the node.
 type RespondToAdmin = fn(AdminDone, &str) -> Result<operator::Response, Status>;
 
+/// A request of the operator that waits for its result.
+struct AdminCall {
+    ticket: Ticket,
+    answer: oneshot::Receiver<Result<AdminDone, Failure>>,
+    respond: RespondToAdmin,
+}
+
 /// The calls that wait for their results.
 pub(super) struct Calls {
     /// Stands for the time 0 of the simulation.
@@ -71,11 +78,7 @@ pub(super) struct Calls {
     pending: HashMap<Ticket, Pending, FixedState>,
     sender: mpsc::UnboundedSender<Outcome>,
     outcomes: mpsc::UnboundedReceiver<Outcome>,
-    admin: Vec<(
-        Ticket,
-        oneshot::Receiver<Result<AdminDone, Failure>>,
-        RespondToAdmin,
-    )>,
+    admin: Vec<AdminCall>,
     /// When the node gives up on each call. Calls that have ended stay until they reach the top.
     deadlines: BinaryHeap<Reverse<(Nanos, Ticket)>>,
 }
@@ -113,7 +116,7 @@ impl Calls {
     /// The earliest deadline of a call in progress.
     fn next_deadline(&mut self) -> Option<Nanos> {
         while let Some(&Reverse((time, ticket))) = self.deadlines.peek() {
-            if self.pending.contains_key(&ticket) || self.admin.iter().any(|(other, ..)| *other == ticket) {
+            if self.pending.contains_key(&ticket) || self.admin.iter().any(|call| call.ticket == ticket) {
                 return Some(time);
             }
             self.deadlines.pop();
@@ -237,7 +240,11 @@ impl Node {
         let may_change = core.configuration_is_settled() && core.term_at(core.commit()) == Some(core.term());
         let (before, (reply, answer)) = (core.last(), oneshot::channel());
         self.set_deadline(arrival);
-        self.calls.admin.push((arrival.ticket, answer, respond));
+        self.calls.admin.push(AdminCall {
+            ticket: arrival.ticket,
+            answer,
+            respond,
+        });
         self.service().on_admin(admin, reply);
         actions.changed_too_early |= !may_change && self.core().last() != before;
         self.send_results(actions);
@@ -265,7 +272,7 @@ impl Node {
         while self.calls.next_deadline().is_some_and(|time| time <= now)
             && let Some(Reverse((_, ticket))) = self.calls.deadlines.pop()
         {
-            self.calls.admin.retain(|(other, ..)| *other != ticket);
+            self.calls.admin.retain(|call| call.ticket != ticket);
             let pending = self.calls.pending.remove(&ticket);
             let is_write = pending.as_ref().map(|pending| pending.is_write);
             actions
@@ -292,19 +299,25 @@ impl Node {
             }
         }
         let name = &self.config.name;
-        self.calls.admin.retain_mut(|(ticket, answer, respond)| {
-            let Ok(result) = answer.try_recv() else {
-                return true;
-            };
-            let response = result
-                .map_err(failure_status)
-                .and_then(|done| respond(done, name));
-            actions.replies.push((
-                *ticket,
-                response.map(|response| Box::new(Response::Operator(response))),
-            ));
-            false
-        });
+        self.calls.admin.retain_mut(
+            |AdminCall {
+                 ticket,
+                 answer,
+                 respond,
+             }| {
+                let Ok(result) = answer.try_recv() else {
+                    return true;
+                };
+                let response = result
+                    .map_err(failure_status)
+                    .and_then(|done| respond(done, name));
+                actions.replies.push((
+                    *ticket,
+                    response.map(|response| Box::new(Response::Operator(response))),
+                ));
+                false
+            },
+        );
         actions.deadline = self.calls.next_deadline();
     }
 
