@@ -1,6 +1,6 @@
-//! What release d67d1d04 has stored still opens, and its seeds draw the same runs. The fixtures are never rewritten.
+//! What release d67d1d04 has stored still opens, and released seeds draw the same runs. The fixtures are never rewritten.
 //!
-//! They were made by its code with the version number 0.3.0, by the commands that `manifest.json` and `hunt.json` record, and by
+//! Those of d67d1d04 were made by its code with the version number 0.3.0, by the commands that `manifest.json` and `hunt.json` record, and by
 //! `chaos controls --table table.yaml --target mine --scenario stopped-in-order --out results`. Only the files with these formats are kept.
 
 use std::collections::BTreeSet;
@@ -36,10 +36,18 @@ fn json(file: &Path) -> Value {
     serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
 }
 
-/// The digests are those of whole scenarios: size, settings, load, locks, transactions, checks, background and episodes.
 #[test]
 fn the_seeds_of_generator_2_keep_drawing_the_same_runs_for_every_store() {
-    let pinned = fs::read_to_string(format!("{FIXTURES}/seeds.txt")).unwrap();
+    assert_draws(2, include_str!("fixtures/d67d1d04/seeds.txt"));
+}
+
+#[test]
+fn the_seeds_of_generator_3_keep_drawing_the_same_runs_for_every_store() {
+    assert_draws(3, include_str!("fixtures/1.0.0/seeds.txt"));
+}
+
+/// The digests are those of whole scenarios: size, settings, load, locks, transactions, checks, background and episodes.
+fn assert_draws(generator: u32, pinned: &str) {
     let pinned = Vec::from_iter(pinned.lines().filter(|line| !line.starts_with('#')));
     let (mut lines, mut sizes, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     for line in &pinned {
@@ -48,7 +56,7 @@ fn the_seeds_of_generator_2_keep_drawing_the_same_runs_for_every_store() {
         };
         let target = store.replace("./", &format!("{FIXTURES}/"));
         let text = format!(
-            "name: a\nduration: {duration}\ncluster: {{ target: '{target}' }}\nfaults: {{ episodes: 2 }}"
+            "name: a\nduration: {duration}\ncluster: {{ target: '{target}' }}\nfaults: {{ episodes: {generator} }}"
         );
         let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let mut hash = Sha256::new();
