@@ -120,7 +120,7 @@ impl Executed {
 pub(crate) struct Steering {
     /// While it is set, the run begins no episode but its first, and ends with all its checks.
     pub(crate) last_episode: Arc<AtomicBool>,
-    /// Once it is set, the run tries only a few crash states.
+    /// While it is set, the run tries only a few crash states.
     pub(crate) is_out_of_time: Arc<AtomicBool>,
     /// The crash points at which this run and others have cut the power.
     pub(crate) cut_points: crate::testbed::CutPoints,

@@ -118,7 +118,7 @@ impl Hunter<'_> {
                 steering.last_episode.store(is_last, Ordering::Relaxed);
                 steering
                     .is_out_of_time
-                    .store(self.time_left().is_zero(), Ordering::Relaxed);
+                    .store(self.are_runs_to_end(), Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
@@ -154,9 +154,12 @@ impl Hunter<'_> {
         let has_had_share = |load: &Instant| {
             load.elapsed() > self.share_of_run().max((*load - phases.start) * LOADS_PER_START)
         };
-        self.time_left().is_zero()
-            || self.scheduler.is_draining()
-            || (phases.load.get().is_some_and(has_had_share) && self.has_further_runs())
+        self.are_runs_to_end() || (phases.load.get().is_some_and(has_had_share) && self.has_further_runs())
+    }
+
+    /// Whether all runs are to cut their episodes and crash states short: the hunt is over, or no run starts until they have ended.
+    fn are_runs_to_end(&self) -> bool {
+        self.time_left().is_zero() || self.scheduler.is_draining()
     }
 }
 
