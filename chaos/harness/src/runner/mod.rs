@@ -121,7 +121,7 @@ pub(crate) struct Steering {
     /// While it is set, the run begins no episode but its first, and ends with all its checks.
     pub(crate) last_episode: Arc<AtomicBool>,
     /// While it is set, the run tries only a few crash states.
-    pub(crate) is_out_of_time: Arc<AtomicBool>,
+    pub(crate) few_crash_states: Arc<AtomicBool>,
     /// The crash points at which this run and others have cut the power.
     pub(crate) cut_points: crate::testbed::CutPoints,
     /// Set once another cluster of the command runs on this machine too.

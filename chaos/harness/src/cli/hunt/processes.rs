@@ -117,7 +117,7 @@ impl Hunter<'_> {
                 let is_last = planned.repeats.is_none() && self.is_last_episode(&phases);
                 steering.last_episode.store(is_last, Ordering::Relaxed);
                 steering
-                    .is_out_of_time
+                    .few_crash_states
                     .store(self.are_runs_to_end(), Ordering::Relaxed);
                 tokio::time::sleep(POLL_INTERVAL).await;
             }

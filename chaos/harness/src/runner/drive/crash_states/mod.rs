@@ -425,7 +425,7 @@ impl Trials<'_> {
         });
         let (mut images, mut tries_first_start) = (BTreeSet::new(), true);
         for (index, (time, state)) in states {
-            let is_late = Instant::now() > deadline || run.steering.is_out_of_time.load(Ordering::Relaxed);
+            let is_late = Instant::now() > deadline || run.steering.few_crash_states.load(Ordering::Relaxed);
             if self.is_over() || (is_late && self.result.tried >= STATES_MIN) {
                 break;
             }
