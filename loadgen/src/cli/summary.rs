@@ -219,7 +219,7 @@ fn confidence_intervals(load: &Load) -> Option<String> {
     });
     let parts: Vec<String> = parts.collect();
     Some(format!(
-        "  all operations, {name} time with 95 % confidence intervals: {}; n = {}, effective n for the median = {:.0}",
+        "  all operations, {name} time with 95 % confidence intervals: {}; sample size {}, effective sample size for the median {:.0}",
         parts.join(", "),
         latency.count,
         confidence.effective_count_at(0.5)

@@ -146,7 +146,7 @@ fn infinite_and_uncertain_percentiles_are_marked() {
     let text = summary(&run);
     assert!(text.contains("; p99 including failures ∞\n"), "{text}");
     assert!(
-        text.contains("(effective n = 42, too small for an interval)"),
+        text.contains("(effective sample size 42, too small for an interval)"),
         "{text}"
     );
     assert!(

@@ -344,7 +344,7 @@ fn operation_line(f: Operation, operation: &OperationLoad, measure: Measure) -> 
 /// The effective sample size, if it is too small for a confidence interval.
 fn effective_size_remark(p: &Percentiles, point: Point) -> String {
     match effective_size_without_interval(p, point) {
-        Some(effective) => format!(" (effective n = {effective:.0}, too small for an interval)"),
+        Some(effective) => format!(" (effective sample size {effective:.0}, too small for an interval)"),
         None => String::new(),
     }
 }
