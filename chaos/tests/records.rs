@@ -196,6 +196,29 @@ fn a_shorter_deadline_accuses_a_real_recovery() {
     );
 }
 
+/// As recorded, the shard of `k7-probe` takes no write for 1.01 s, from 4.72 s on.
+#[test]
+fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
+    let run = Unpacked::of("redis-cluster/shard-failover");
+    run.edit("history.jsonl", |history| {
+        let unanswered = |line: &str| {
+            let event: Value = serde_json::from_str(line).unwrap();
+            if (4_700_000_000..6_000_000_000).contains(&event["time"].as_u64().unwrap()) {
+                line.replace(r#""type":"ok""#, r#""type":"info""#)
+            } else {
+                line.to_owned()
+            }
+        };
+        history.split_inclusive('\n').map(unanswered).collect()
+    });
+    for (deadline, phrase) in [
+        ("500ms", "the shard of the key `k7-probe` took no write"),
+        ("1100ms", "no write was acknowledged for 1.31 s"),
+    ] {
+        run.gives(&["--recovers-within", deadline], 3, phrase);
+    }
+}
+
 #[test]
 fn a_deadline_beyond_what_a_run_has_waited_is_inconclusive() {
     Unpacked::of("nats/slow-rollback").gives(&["--converges", "10m"], 4, "inconclusive converges");

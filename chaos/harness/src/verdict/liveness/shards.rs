@@ -16,9 +16,10 @@ pub(crate) struct ShardWait {
     pub(crate) error: String,
 }
 
-/// Extends the result for the store as a whole.
+/// Extends the result for the store as a whole. An overdue shard comes first: while all clients wait for it, the load has no
+/// acknowledged write, although the other shards serve.
 pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
-    if !facts.scenario.cluster.target.has_shards() || whole.check.status == CheckStatus::Liveness {
+    if !facts.scenario.cluster.target.has_shards() {
         return whole;
     }
     let stretches = facts.during_load(Needs::Majority);
@@ -40,16 +41,22 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
         seconds(period.length()),
         seconds(period.from)
     );
+    let is_whole_overdue = whole.check.status == CheckStatus::Liveness;
     if period.length() > facts.limit {
         let what = format!(
             "{what}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
             wait.error
         );
-        return facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
+        let shard = facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
+        if shard.check.status == CheckStatus::Liveness || !is_whole_overdue {
+            return shard;
+        }
     }
-    whole.check.detail = format!(
-        "at worst, {what}; for the first shard that served: {}",
-        whole.check.detail
-    );
+    if !is_whole_overdue {
+        whole.check.detail = format!(
+            "at worst, {what}; for the first shard that served: {}",
+            whole.check.detail
+        );
+    }
     whole
 }
