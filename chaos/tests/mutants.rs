@@ -56,7 +56,7 @@ fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
     assert!(checks.into_iter().any(|check| check == "committed_by_majority"));
     let table = std::fs::read_to_string(table).unwrap();
     assert!(
-        table.contains("Found by episodes, evidence service: 2 of 2"),
+        table.contains("Found by episodes (generator 1), evidence service: 2 of 2"),
         "{table}"
     );
     assert!(
