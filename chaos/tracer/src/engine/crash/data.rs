@@ -154,6 +154,31 @@ impl FileHistory {
         )
     }
 
+    /// The last of these appends that the bytes of a page show, if ext4 has to write that page before the file has the length `len`.
+    ///
+    /// ext4 writes appended data before the length that shows it, unless it commits during the write. An append to a page that has a block
+    /// is the other exception: any later commit has the new length, up to the end of that page.
+    fn ordered_append(
+        &self,
+        appends: Range<usize>,
+        page: u64,
+        len: u64,
+        committed: Sequence,
+    ) -> Option<Sequence> {
+        let (first, end) = (page * PAGE_BYTES, (page + 1) * PAGE_BYTES);
+        let appends = &self.lengths[appends];
+        let last_from_below = |byte: u64| {
+            let count = appends.partition_point(|length| length.old < byte);
+            appends[..count].last().map(|length| length.at)
+        };
+        let is_written_out =
+            |period: Range<Sequence>| self.write_outs.iter().any(|began| period.contains(began));
+        let last = last_from_below(len.min(end))?;
+        let has_block = last_from_below(first + 1).is_none_or(|began| is_written_out(began..last));
+        let is_length_first = has_block && len <= end && last < committed;
+        (!is_length_first && !is_written_out(last..committed)).then_some(last)
+    }
+
     /// The file without the resizes that are `lost`, if that differs. ext4 has `committed` all metadata before that event.
     pub(super) fn patch(
         &self,
@@ -192,19 +217,9 @@ impl FileHistory {
             let direct = versions
                 .iter()
                 .filter(|version| is_ext4 && version.is_direct && version.at < self.flushed);
-            // ext4 writes appended data before the length that shows it, unless it commits during the write. The block at the old end of the
-            // file is another exception: any commit after the append has the new length.
-            let shorter = self.lengths[start..end].partition_point(|length| length.old < last_byte);
-            let append = (is_ext4 && shorter > 0).then(|| start + shorter - 1);
-            let append = append
-                .map(|index| self.lengths[index].at)
-                .filter(|at| first >= shortest || len > last_byte || *at >= committed);
-            let append = append.filter(|at| {
-                !self
-                    .write_outs
-                    .iter()
-                    .any(|began| (*at..committed).contains(began))
-            });
+            let append = self
+                .ordered_append(start..end, page, len, committed)
+                .filter(|_| is_ext4);
             let durable = cleared
                 .chain(direct.map(|version| version.at))
                 .chain(append)
@@ -242,5 +257,50 @@ impl FileHistory {
             }),
             fate,
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether ext4 may leave the whole length without all data, after `x` was appended to an empty file at 1, and `y` at 3.
+    fn may_end_in_zeros(write_outs: &[Sequence], committed: Sequence) -> bool {
+        let version = |at, old: &[u8]| Version {
+            at,
+            old: old.into(),
+            is_direct: false,
+            allocates: true,
+        };
+        let history = FileHistory {
+            inode: (0, 0),
+            name: "log".to_owned(),
+            has_name: true,
+            len: 2,
+            lengths: Vec::from([(1, 0), (3, 1)].map(|(at, old)| Length {
+                at,
+                old,
+                resize: None,
+            })),
+            pages: [(0, (vec![version(1, b""), version(3, b"x")], Page::from(*b"xy")))].into(),
+            write_outs: write_outs.to_vec(),
+            written_out: 0,
+            flushed: 0,
+            dropped: BTreeMap::new(),
+        };
+        let mut longest_and_oldest = |choice, options: usize| match choice {
+            Choice::Length(_) => options - 1,
+            _ => 0,
+        };
+        let (patch, _) = history.patch(Model::Ext4, &BTreeSet::new(), committed, &mut longest_and_oldest);
+        patch.is_some()
+    }
+
+    #[test]
+    fn an_append_to_a_page_that_was_written_out_may_be_committed_without_its_data() {
+        assert!(may_end_in_zeros(&[2], 4));
+        assert!(!may_end_in_zeros(&[2], 3), "no commit has followed");
+        assert!(!may_end_in_zeros(&[], 4), "the page has no block");
+        assert!(!may_end_in_zeros(&[0], 4), "the page is newer than the write-out");
     }
 }
