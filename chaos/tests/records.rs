@@ -213,6 +213,10 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
     });
     for (deadline, phrase) in [
         ("500ms", "the shard of the key `k7-probe` took no write"),
+        (
+            "500ms",
+            "in the load as a whole, no write was acknowledged for 1.31 s",
+        ),
         ("1100ms", "no write was acknowledged for 1.31 s"),
     ] {
         run.gives(&["--recovers-within", deadline], 3, phrase);

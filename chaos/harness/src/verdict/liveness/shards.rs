@@ -17,7 +17,7 @@ pub(crate) struct ShardWait {
 }
 
 /// Extends the result for the store as a whole. An overdue shard comes first: while all clients wait for it, the load has no
-/// acknowledged write, although the other shards serve.
+/// acknowledged write even if the other shards serve.
 pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
     if !facts.scenario.cluster.target.has_shards() {
         return whole;
@@ -47,7 +47,10 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
             "{what}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
             wait.error
         );
-        let shard = facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
+        let mut shard = facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
+        if is_whole_overdue {
+            shard.check.detail += &format!("; in the load as a whole, {}", whole.check.detail);
+        }
         if shard.check.status == CheckStatus::Liveness || !is_whole_overdue {
             return shard;
         }
