@@ -74,8 +74,10 @@ pub(in crate::engine) struct FileHistory {
     pub(in crate::engine) lengths: Vec<Length>,
     /// By the number of the page: its earlier versions, the oldest first, and what it has now.
     pub(in crate::engine) pages: BTreeMap<u64, (Vec<Version>, Page)>,
-    /// When ext4 has begun to write data without a sync. A commit may have the new length before the data.
+    /// When ext4 has begun to write data without a sync; any page may be among it. A commit may have the new length before the data.
     pub(in crate::engine) write_outs: Vec<Sequence>,
+    /// When space was reserved within appended data. A commit may have that length too, but no page gets a written block by it.
+    pub(in crate::engine) reservations: Vec<Sequence>,
     /// ext4 has written and committed all that was before this, without a sync.
     pub(in crate::engine) written_out: Sequence,
     /// When the cache of the device was last flushed.
@@ -171,12 +173,13 @@ impl FileHistory {
             let count = appends.partition_point(|length| length.old < byte);
             appends[..count].last().map(|length| length.at)
         };
-        let is_written_out =
-            |period: Range<Sequence>| self.write_outs.iter().any(|began| period.contains(began));
+        let any_in = |times: &[Sequence], period: Range<Sequence>| times.iter().any(|at| period.contains(at));
         let last = last_from_below(len.min(end))?;
-        let has_block = last_from_below(first + 1).is_none_or(|began| is_written_out(began..last));
-        let is_length_first = has_block && len <= end && last < committed;
-        (!is_length_first && !is_written_out(last..committed)).then_some(last)
+        let has_block = last_from_below(first + 1).is_none_or(|began| any_in(&self.write_outs, began..last));
+        let is_length_first = (has_block && len <= end && last < committed)
+            || any_in(&self.write_outs, last..committed)
+            || any_in(&self.reservations, last..committed);
+        (!is_length_first).then_some(last)
     }
 
     /// The file without the resizes that are `lost`, if that differs. ext4 has `committed` all metadata before that event.
@@ -265,7 +268,7 @@ mod tests {
     use super::*;
 
     /// Whether ext4 may leave the whole length without all data, after `x` was appended to an empty file at 1, and `y` at 3.
-    fn may_end_in_zeros(write_outs: &[Sequence], committed: Sequence) -> bool {
+    fn may_end_in_zeros(write_outs: &[Sequence], reservations: &[Sequence], committed: Sequence) -> bool {
         let version = |at, old: &[u8]| Version {
             at,
             old: old.into(),
@@ -284,6 +287,7 @@ mod tests {
             })),
             pages: [(0, (vec![version(1, b""), version(3, b"x")], Page::from(*b"xy")))].into(),
             write_outs: write_outs.to_vec(),
+            reservations: reservations.to_vec(),
             written_out: 0,
             flushed: 0,
             dropped: BTreeMap::new(),
@@ -298,9 +302,13 @@ mod tests {
 
     #[test]
     fn an_append_to_a_page_that_was_written_out_may_be_committed_without_its_data() {
-        assert!(may_end_in_zeros(&[2], 4));
-        assert!(!may_end_in_zeros(&[2], 3), "no commit has followed");
-        assert!(!may_end_in_zeros(&[], 4), "the page has no block");
-        assert!(!may_end_in_zeros(&[0], 4), "the page is newer than the write-out");
+        assert!(may_end_in_zeros(&[2], &[], 4));
+        assert!(!may_end_in_zeros(&[2], &[], 3), "no commit has followed");
+        assert!(!may_end_in_zeros(&[], &[], 4), "the page has no block");
+        assert!(!may_end_in_zeros(&[], &[2], 4), "its block is only reserved");
+        assert!(
+            !may_end_in_zeros(&[0], &[], 4),
+            "the page is newer than the write-out"
+        );
     }
 }

@@ -46,6 +46,8 @@ pub(super) struct Content {
     seems_unmapped: bool,
     /// When the kernel has begun to write data without a sync, and whether all of it.
     write_outs: Vec<(Sequence, bool)>,
+    /// When space was reserved within appended data.
+    reservations: Vec<Sequence>,
     pages: BTreeMap<u64, Vec<Version>>,
     versions: u64,
     lengths: Vec<Length>,
@@ -101,6 +103,7 @@ impl Content {
             is_rewritten: false,
             seems_unmapped: false,
             write_outs: Vec::new(),
+            reservations: Vec::new(),
             pages: BTreeMap::new(),
             versions: 0,
             lengths: Vec::new(),
@@ -382,7 +385,7 @@ impl Content {
                     },
                 );
             }
-            self.write_outs.push((at, false));
+            self.reservations.push(at);
         }
     }
 
@@ -395,7 +398,11 @@ impl Content {
         let allocations = versions.filter(|version| version.allocates && version.at < at);
         // The allocation of blocks is delayed until the data is written.
         let allocations = allocations.map(|version| {
-            if version.is_direct || self.is_rewritten || !self.write_outs.is_empty() {
+            if version.is_direct
+                || self.is_rewritten
+                || !self.write_outs.is_empty()
+                || !self.reservations.is_empty()
+            {
                 version.at
             } else {
                 at
@@ -453,6 +460,7 @@ impl Content {
         if self.is_clean() {
             self.since = Instant::now();
             self.write_outs.clear();
+            self.reservations.clear();
         }
     }
 
@@ -535,6 +543,7 @@ impl Content {
             lengths: self.lengths.clone(),
             pages: pages.collect::<io::Result<_>>()?,
             write_outs: self.write_outs.iter().map(|(at, _)| *at).collect(),
+            reservations: self.reservations.clone(),
             written_out: self
                 .write_outs
                 .iter()
