@@ -94,9 +94,14 @@ galera)
     ;;
 postgres)
     chown postgres .
+    # Before 3.1, Patroni does not report the name of its member, and the manual asks for the names of the run.
+    case $(patroni --version) in
+    'patroni 2.'* | 'patroni 3.0.'*) member=n$number ;;
+    *) member=$host ;;
+    esac
     cat >patroni.yml <<CONF
 scope: shop
-name: $host
+name: $member
 restapi: { listen: "$address:8008", connect_address: "$address:8008" }
 etcd3: { hosts: ["$address:2379"] }
 bootstrap:
