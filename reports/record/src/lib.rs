@@ -9,6 +9,7 @@
 //!
 //! This crate has no network access and no async code.
 
+mod anomaly;
 pub mod answers;
 mod causes;
 mod cells;
@@ -41,6 +42,7 @@ mod timeline;
 pub mod transaction;
 mod verdict;
 
+pub use anomaly::{Anomaly, AnomalyKind, Citation};
 pub use causes::with_causes;
 pub use cells::{Cell, CellRow, Cells, TargetRole};
 pub use check_name::CheckName;

@@ -1,6 +1,6 @@
 //! The run folder: the files that every load or chaos run writes. The documentation of `reports::record` lists them.
 
-mod anomaly;
+mod anomalies;
 mod answers;
 mod digest;
 mod error;
@@ -28,7 +28,6 @@ mod tag;
 mod threshold;
 mod transactions;
 
-pub use anomaly::{Anomaly, AnomalyKind, Citation};
 pub use digest::{HistoryDigest, history_digest};
 pub use error::{RecordError, io_error};
 pub use folder::{

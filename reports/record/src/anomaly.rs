@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::folder::{read_document, write_document};
-use super::{RecordError, RunFolder, VERDICT_FILE};
 use crate::format::{grouped, plural};
 use crate::transaction::Proof;
 use crate::{CheckName, Verdict, Witness};
@@ -216,12 +214,6 @@ struct Document<'a> {
     anomalies: &'a [Anomaly],
 }
 
-#[derive(Deserialize)]
-struct Anomalies {
-    #[serde(default)]
-    anomalies: Vec<Anomaly>,
-}
-
 impl Verdict {
     /// The content of `verdict.json`.
     pub fn document<'a>(&'a self, anomalies: &'a [Anomaly]) -> impl Serialize + 'a {
@@ -230,18 +222,5 @@ impl Verdict {
             allowed_anomaly: self.is_allowed_anomaly(),
             anomalies,
         }
-    }
-}
-
-impl RunFolder {
-    /// Writes `verdict.json`, with the anomalies behind the verdict.
-    pub fn write_verdict_with(&self, verdict: &Verdict, anomalies: &[Anomaly]) -> Result<(), RecordError> {
-        write_document(&self.file(VERDICT_FILE), &verdict.document(anomalies))
-    }
-
-    /// Reads the anomalies in `verdict.json`. Files of version 0.1.0 have none.
-    pub fn read_anomalies(&self) -> Result<Vec<Anomaly>, RecordError> {
-        let read: Option<Anomalies> = read_document(&self.file(VERDICT_FILE))?;
-        Ok(read.map(|read| read.anomalies).unwrap_or_default())
     }
 }
