@@ -64,6 +64,17 @@ impl Resize {
     }
 }
 
+/// Why ext4 has allocated blocks for a file before a sync.
+#[derive(Clone, Copy, PartialEq)]
+pub(in crate::engine) enum Allocation {
+    /// It has begun to write all data.
+    WholeWriteOut,
+    /// It has begun to write some data; any page may be among it.
+    PartialWriteOut,
+    /// Space was reserved within appended data. No page gets a written block by it.
+    Reservation,
+}
+
 /// The unsynced changes of a file.
 pub(in crate::engine) struct FileHistory {
     pub(in crate::engine) inode: Inode,
@@ -74,10 +85,8 @@ pub(in crate::engine) struct FileHistory {
     pub(in crate::engine) lengths: Vec<Length>,
     /// By the number of the page: its earlier versions, the oldest first, and what it has now.
     pub(in crate::engine) pages: BTreeMap<u64, (Vec<Version>, Page)>,
-    /// When ext4 has begun to write data without a sync; any page may be among it. A commit may have the new length before the data.
-    pub(in crate::engine) write_outs: Vec<Sequence>,
-    /// When space was reserved within appended data. A commit may have that length too, but no page gets a written block by it.
-    pub(in crate::engine) reservations: Vec<Sequence>,
+    /// When ext4 has allocated blocks without a sync. A later commit may have the new length before the data.
+    pub(in crate::engine) allocations: Vec<(Sequence, Allocation)>,
     /// ext4 has written and committed all that was before this, without a sync.
     pub(in crate::engine) written_out: Sequence,
     /// When the cache of the device was last flushed.
@@ -173,12 +182,16 @@ impl FileHistory {
             let count = appends.partition_point(|length| length.old < byte);
             appends[..count].last().map(|length| length.at)
         };
-        let any_in = |times: &[Sequence], period: Range<Sequence>| times.iter().any(|at| period.contains(at));
+        let allocations_in = |period: Range<Sequence>| {
+            let within = self.allocations.iter().filter(move |(at, _)| period.contains(at));
+            within.map(|(_, allocation)| *allocation)
+        };
         let last = last_from_below(len.min(end))?;
-        let has_block = last_from_below(first + 1).is_none_or(|began| any_in(&self.write_outs, began..last));
-        let is_length_first = (has_block && len <= end && last < committed)
-            || any_in(&self.write_outs, last..committed)
-            || any_in(&self.reservations, last..committed);
+        let has_block = last_from_below(first + 1).is_none_or(|began| {
+            allocations_in(began..last).any(|allocation| allocation != Allocation::Reservation)
+        });
+        let is_length_first =
+            (has_block && len <= end && last < committed) || allocations_in(last..committed).next().is_some();
         (!is_length_first).then_some(last)
     }
 
@@ -220,12 +233,10 @@ impl FileHistory {
             let direct = versions
                 .iter()
                 .filter(|version| is_ext4 && version.is_direct && version.at < self.flushed);
-            let append = self
-                .ordered_append(start..end, page, len, committed)
-                .filter(|_| is_ext4);
+            let append = is_ext4.then(|| self.ordered_append(start..end, page, len, committed));
             let durable = cleared
                 .chain(direct.map(|version| version.at))
-                .chain(append)
+                .chain(append.flatten())
                 .fold(written_out, Sequence::max);
             let oldest = count_until(durable).min(newest);
             let version = |index: usize| versions.get(index).map_or(now, |version| &version.old);
@@ -265,10 +276,11 @@ impl FileHistory {
 
 #[cfg(test)]
 mod tests {
+    use super::Allocation::{PartialWriteOut, Reservation};
     use super::*;
 
     /// Whether ext4 may leave the whole length without all data, after `x` was appended to an empty file at 1, and `y` at 3.
-    fn may_end_in_zeros(write_outs: &[Sequence], reservations: &[Sequence], committed: Sequence) -> bool {
+    fn may_end_in_zeros(allocations: &[(Sequence, Allocation)], committed: Sequence) -> bool {
         let version = |at, old: &[u8]| Version {
             at,
             old: old.into(),
@@ -286,8 +298,7 @@ mod tests {
                 resize: None,
             })),
             pages: [(0, (vec![version(1, b""), version(3, b"x")], Page::from(*b"xy")))].into(),
-            write_outs: write_outs.to_vec(),
-            reservations: reservations.to_vec(),
+            allocations: allocations.to_vec(),
             written_out: 0,
             flushed: 0,
             dropped: BTreeMap::new(),
@@ -302,12 +313,18 @@ mod tests {
 
     #[test]
     fn an_append_to_a_page_that_was_written_out_may_be_committed_without_its_data() {
-        assert!(may_end_in_zeros(&[2], &[], 4));
-        assert!(!may_end_in_zeros(&[2], &[], 3), "no commit has followed");
-        assert!(!may_end_in_zeros(&[], &[], 4), "the page has no block");
-        assert!(!may_end_in_zeros(&[], &[2], 4), "its block is only reserved");
+        assert!(may_end_in_zeros(&[(2, PartialWriteOut)], 4));
         assert!(
-            !may_end_in_zeros(&[0], &[], 4),
+            !may_end_in_zeros(&[(2, PartialWriteOut)], 3),
+            "no commit has followed"
+        );
+        assert!(!may_end_in_zeros(&[], 4), "the page has no block");
+        assert!(
+            !may_end_in_zeros(&[(2, Reservation)], 4),
+            "its block is only reserved"
+        );
+        assert!(
+            !may_end_in_zeros(&[(0, PartialWriteOut)], 4),
             "the page is newer than the write-out"
         );
     }

@@ -20,7 +20,7 @@ use std::rc::Rc;
 use crate::{Loss, Model};
 pub(super) use choices::{Choice, Choices, Strategy};
 use data::Patch;
-pub(super) use data::{FileHistory, Length, PAGE_BYTES, Page, Resize, Version};
+pub(super) use data::{Allocation, FileHistory, Length, PAGE_BYTES, Page, Resize, Version};
 pub(super) use images::{Images, Point};
 use tree::path_of;
 pub(super) use tree::{Tree, handle, writable};

@@ -14,7 +14,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use crate::engine::crash::{
-    FileHistory, Length, PAGE_BYTES, Page, Resize, Sequence, Version, inode, writable,
+    Allocation, FileHistory, Length, PAGE_BYTES, Page, Resize, Sequence, Version, inode, writable,
 };
 use crate::engine::disk::{Target, WHOLE_FILE};
 
@@ -44,10 +44,8 @@ pub(super) struct Content {
     pub(super) is_rewritten: bool,
     /// Whether no process had the file mapped when that was last looked up, and none has asked to map it since.
     seems_unmapped: bool,
-    /// When the kernel has begun to write data without a sync, and whether all of it.
-    write_outs: Vec<(Sequence, bool)>,
-    /// When space was reserved within appended data.
-    reservations: Vec<Sequence>,
+    /// When the kernel has allocated blocks without a sync.
+    allocations: Vec<(Sequence, Allocation)>,
     pages: BTreeMap<u64, Vec<Version>>,
     versions: u64,
     lengths: Vec<Length>,
@@ -102,8 +100,7 @@ impl Content {
             is_inherited: false,
             is_rewritten: false,
             seems_unmapped: false,
-            write_outs: Vec::new(),
-            reservations: Vec::new(),
+            allocations: Vec::new(),
             pages: BTreeMap::new(),
             versions: 0,
             lengths: Vec::new(),
@@ -361,9 +358,9 @@ impl Content {
     }
 
     /// The kernel begins to write the file, or a part of it, if it has data without blocks. That promises nothing.
-    pub(super) fn write_out(&mut self, is_whole: bool, at: Sequence) {
+    pub(super) fn write_out(&mut self, write_out: Allocation, at: Sequence) {
         if self.pages.values().flatten().any(|version| version.allocates) {
-            self.write_outs.push((at, is_whole));
+            self.allocations.push((at, write_out));
         }
     }
 
@@ -385,7 +382,7 @@ impl Content {
                     },
                 );
             }
-            self.reservations.push(at);
+            self.allocations.push((at, Allocation::Reservation));
         }
     }
 
@@ -398,11 +395,7 @@ impl Content {
         let allocations = versions.filter(|version| version.allocates && version.at < at);
         // The allocation of blocks is delayed until the data is written.
         let allocations = allocations.map(|version| {
-            if version.is_direct
-                || self.is_rewritten
-                || !self.write_outs.is_empty()
-                || !self.reservations.is_empty()
-            {
+            if version.is_direct || self.is_rewritten || !self.allocations.is_empty() {
                 version.at
             } else {
                 at
@@ -459,8 +452,7 @@ impl Content {
         self.versions = self.pages.values().map(|versions| versions.len() as u64).sum();
         if self.is_clean() {
             self.since = Instant::now();
-            self.write_outs.clear();
-            self.reservations.clear();
+            self.allocations.clear();
         }
     }
 
@@ -542,12 +534,11 @@ impl Content {
             len: about.len(),
             lengths: self.lengths.clone(),
             pages: pages.collect::<io::Result<_>>()?,
-            write_outs: self.write_outs.iter().map(|(at, _)| *at).collect(),
-            reservations: self.reservations.clone(),
+            allocations: self.allocations.clone(),
             written_out: self
-                .write_outs
+                .allocations
                 .iter()
-                .rfind(|(at, is_whole)| *is_whole && *at < aged)
+                .rfind(|(at, allocation)| *allocation == Allocation::WholeWriteOut && *at < aged)
                 .map_or(0, |(at, _)| *at),
             flushed,
             dropped: dropped.collect::<io::Result<_>>()?,

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::crash::{Inode, Sequence, State, Strategy, Tree, Unsynced, inode};
+use super::crash::{Allocation, Inode, Sequence, State, Strategy, Tree, Unsynced, inode};
 use super::disk::{Sync, Target, WHOLE_FILE};
 use crate::{Loss, Model};
 pub(super) use content::data_ranges;
@@ -240,7 +240,7 @@ impl Journal {
         if let Some(content) = self.files.get_mut(&inode(&target.about)) {
             match reserved {
                 Some(end) => content.reserve(end, at),
-                None => content.write_out(false, at),
+                None => content.write_out(Allocation::PartialWriteOut, at),
             }
         }
     }
@@ -290,7 +290,7 @@ impl Journal {
                     content.name = name;
                     // ext4 begins to write a file that replaces another one (`auto_da_alloc`), but no commit waits for that.
                     if naming.previous.is_some() {
-                        content.write_out(true, naming.at);
+                        content.write_out(Allocation::WholeWriteOut, naming.at);
                     }
                 }
                 self.committed = self.committed.max(self.names.push(recorded));
@@ -323,7 +323,7 @@ impl Journal {
             .filter(|(key, content)| content.is_rewritten && !is_open(**key))
         {
             content.is_rewritten = false;
-            content.write_out(true, at);
+            content.write_out(Allocation::WholeWriteOut, at);
         }
     }
 
