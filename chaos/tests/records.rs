@@ -7,7 +7,7 @@ use std::process::Command;
 
 use flate2::read::GzDecoder;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::runs::{Scratch, chaos, printed, text};
 
@@ -221,6 +221,19 @@ fn a_shard_that_holds_up_all_clients_is_named_if_it_is_overdue_itself() {
     ] {
         run.gives(&["--recovers-within", deadline], 3, phrase);
     }
+
+    // After this stall, the shard waits for less than the deadline, and the load for more.
+    run.edit("facts.json", |facts| {
+        let mut facts: Value = serde_json::from_str(facts).unwrap();
+        facts["observed"]["stalls"] = json!([{ "from": 5_100_000_000_u64, "to": 5_400_000_000_u64 }]);
+        facts.to_string()
+    });
+    let said = printed(
+        &run.check().args(["--recovers-within", "500ms"]).output().unwrap(),
+        3,
+    );
+    assert!(said.contains("no write was acknowledged for 1.31 s"), "{said}");
+    assert!(!said.contains("k7-probe"), "{said}");
 }
 
 #[test]

@@ -41,25 +41,26 @@ pub(super) fn extend(facts: &Facts<'_>, mut whole: TimedCheck) -> TimedCheck {
         seconds(period.length()),
         seconds(period.from)
     );
-    let is_whole_overdue = whole.check.status == CheckStatus::Liveness;
-    if period.length() > facts.limit {
+    let overdue = (period.length() > facts.limit).then(|| {
         let what = format!(
             "{what}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
             wait.error
         );
-        let mut shard = facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
-        if is_whole_overdue {
+        facts.missed(CheckName::RecoversWithin, period, facts.limit, &what)
+    });
+    match (overdue, whole.check.status) {
+        (Some(mut shard), CheckStatus::Liveness) if shard.check.status == CheckStatus::Liveness => {
             shard.check.detail += &format!("; in the load as a whole, {}", whole.check.detail);
+            shard
         }
-        if shard.check.status == CheckStatus::Liveness || !is_whole_overdue {
-            return shard;
+        (_, CheckStatus::Liveness) => whole,
+        (Some(shard), _) => shard,
+        (None, _) => {
+            whole.check.detail = format!(
+                "at worst, {what}; for the first shard that served: {}",
+                whole.check.detail
+            );
+            whole
         }
     }
-    if !is_whole_overdue {
-        whole.check.detail = format!(
-            "at worst, {what}; for the first shard that served: {}",
-            whole.check.detail
-        );
-    }
-    whole
 }
