@@ -396,6 +396,15 @@ install_nats() {
     PATH=$tools/nats-$version:$PATH
 }
 
+# A current Patroni as one file, which the tests copy to their hosts. It imports the libraries that Debian's Patroni has brought.
+install_newer_patroni() {
+    packages patroni python3-etcd python3-venv
+    python3 -m venv "$scratch/pip"
+    "$scratch/pip/bin/pip" install --quiet --disable-pip-version-check --no-deps --no-compile --target "$scratch/patroni" patroni==4.1.6
+    export WHITEWATER_NEWER_PATRONI=$scratch/patroni.pyz
+    python3 -m zipapp "$scratch/patroni" --python /usr/bin/python3 --main patroni.__main__:main --output "$WHITEWATER_NEWER_PATRONI"
+}
+
 # What `loadgen/benches/peers` compares with.
 install_peers() {
     packages etcd-server nghttp2-client redis-server postgresql patroni python3-etcd

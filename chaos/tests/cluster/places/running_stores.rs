@@ -1,5 +1,7 @@
 //! Every built-in store as an external cluster, on its usual ports and with its own names.
 
+use std::path::Path;
+
 use reports::record::CheckStatus;
 
 use super::lab::Lab;
@@ -20,8 +22,7 @@ faults:
 const TRANSACTIONS: &str = "workload: { mix: { put: 1, get: 1 }, keys: 4, fresh_keys: 50%, clients: 4, rate: 30/s, transactions: {} }\n";
 
 /// Runs a scenario once the cluster serves, and returns what the run has printed. It has to end with exit code 0, and leave no trace.
-fn survives(store: &str, text_of_scenario: &str) -> String {
-    let lab = Lab::with_running(store);
+fn survives(lab: &Lab, store: &str, text_of_scenario: &str) -> String {
     let run = |text_of_scenario: &str| {
         let scratch = Scratch::new();
         let file = scenario(&scratch, text_of_scenario);
@@ -59,7 +60,7 @@ fn survives(store: &str, text_of_scenario: &str) -> String {
 }
 
 fn survives_faults(store: &str) {
-    let printed = survives(store, &format!("{LOAD}{FAULTS}"));
+    let printed = survives(&Lab::with_running(store), store, &format!("{LOAD}{FAULTS}"));
     assert!(printed.contains("3 of 3 took effect"), "{printed}");
 }
 
@@ -95,16 +96,32 @@ fn nats_with_tls_survives_faults() {
 #[test]
 #[ignore = "needs root, sshd, nftables and postgresql"]
 fn postgres_with_tls_and_without_patroni_survives_faults_with_transactions() {
-    let printed = survives("postgres-tls", &format!("{TRANSACTIONS}{FAULTS}"));
+    let lab = Lab::with_running("postgres-tls");
+    let printed = survives(&lab, "postgres-tls", &format!("{TRANSACTIONS}{FAULTS}"));
     assert!(printed.contains("3 of 3 took effect"), "{printed}");
+}
+
+fn switches_over(lab: &Lab) {
+    let printed = survives(
+        lab,
+        "postgres",
+        &format!("{TRANSACTIONS}duration: 25s\nfaults: [transfer: {{ target: follower, at: 3s }}]\n"),
+    );
+    assert!(printed.contains("1 of 1 took effect"), "{printed}");
 }
 
 #[test]
 #[ignore = "needs root, sshd, nftables, postgresql and patroni"]
 fn patroni_switches_over_with_transactions() {
-    let printed = survives(
-        "postgres",
-        &format!("{TRANSACTIONS}duration: 25s\nfaults: [transfer: {{ target: follower, at: 3s }}]\n"),
-    );
-    assert!(printed.contains("1 of 1 took effect"), "{printed}");
+    switches_over(&Lab::with_running("postgres"));
+}
+
+#[test]
+#[ignore = "needs root, sshd, nftables, postgresql, and Patroni 3.1 or later as one file, whose path is in WHITEWATER_NEWER_PATRONI"]
+fn a_newer_patroni_switches_over_to_a_member_by_its_own_name() {
+    let patroni = std::env::var_os("WHITEWATER_NEWER_PATRONI")
+        .expect("WHITEWATER_NEWER_PATRONI has to be the path of a `patroni`");
+    let lab = Lab::with_programs_and_running(&[("patroni", Path::new(&patroni))], "postgres");
+    lab.on("h1", "grep --line-regexp 'name: h1' /tmp/store/patroni.yml");
+    switches_over(&lab);
 }

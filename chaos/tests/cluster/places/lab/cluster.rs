@@ -40,7 +40,15 @@ impl Lab {
 
     /// Five hosts, and on the first three a cluster of this store of `any_store.sh` that is about to serve.
     pub(crate) fn with_running(store: &str) -> Lab {
+        Lab::with_programs_and_running(&[], store)
+    }
+
+    /// Like `with_running`, with these programs in place of those of this machine.
+    pub(crate) fn with_programs_and_running(programs: &[(&str, &Path)], store: &str) -> Lab {
         let lab = Lab::with_hosts();
+        for (name, program) in programs {
+            lab.install(name, program);
+        }
         let script = fs::read_to_string(scripts().join("any_store.sh")).unwrap();
         fs::write(
             lab.folder.path().join("store.sh"),
