@@ -38,7 +38,7 @@ class Tests(unittest.TestCase):
 
     def test_a_program_that_fails_is_quoted_and_a_missing_one_is_named(self) -> None:
         self.assertRaisesRegex(Failed, "ended with 3: why", run, ["sh", "-c", "echo why >&2; exit 3"])
-        self.assertRaisesRegex(Failed, "cannot run no-such-program.*release peers", run, ["no-such-program"])
+        self.assertRaisesRegex(Failed, "cannot run no-such-program.*measure peers", run, ["no-such-program"])
 
 
 if __name__ == "__main__":
