@@ -403,6 +403,8 @@ install_newer_patroni() {
     "$scratch/pip/bin/pip" install --quiet --disable-pip-version-check --no-deps --no-compile --target "$scratch/patroni" patroni==4.1.6
     export WHITEWATER_NEWER_PATRONI=$scratch/patroni.pyz
     python3 -m zipapp "$scratch/patroni" --python /usr/bin/python3 --main patroni.__main__:main --output "$WHITEWATER_NEWER_PATRONI"
+    # It runs as the user `postgres`.
+    chmod a+rx "$WHITEWATER_NEWER_PATRONI"
 }
 
 # What `loadgen/benches/peers` compares with.

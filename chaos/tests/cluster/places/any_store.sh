@@ -94,8 +94,9 @@ galera)
     ;;
 postgres)
     chown postgres .
+    as_postgres='setpriv --reuid postgres --regid postgres --clear-groups env HOME=/tmp/store'
     # Before 3.1, Patroni does not report the name of its member, and the manual asks for the names of the run.
-    case $(patroni --version) in
+    case $($as_postgres patroni --version) in
     'patroni 2.'* | 'patroni 3.0.'*) member=n$number ;;
     *) member=$host ;;
     esac
@@ -118,7 +119,7 @@ postgresql:
   pg_hba: [host all all all scram-sha-256, host replication all samehost trust, host replication all 10.77.0.0/24 trust]
 CONF
     etcd_member
-    start setpriv --reuid postgres --regid postgres --clear-groups env HOME=/tmp/store patroni patroni.yml
+    start $as_postgres patroni patroni.yml
     ;;
 *)
     echo "this script does not know how to start $1" >&2
