@@ -51,8 +51,13 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             Err(_) => probe::Proof::default(),
             Ok(()) => {
                 injection.evidence.extend(links::proxy_limitation(proxy, fault));
-                let timeout = probe::probe_timeout(fault.symptom, injection.length);
-                probe::Proof::begin(proxy.clone(), fault.symptom, changes.clone(), probes, timeout)
+                probe::Proof::begin(
+                    proxy.clone(),
+                    fault.symptom,
+                    changes.clone(),
+                    probes,
+                    injection.length,
+                )
             }
         };
         // Even after an error: a partial change must be undone.
@@ -74,8 +79,10 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let proxy = &self.cluster.proxy().clone();
         let result = active.proof.end().await;
         injection.evidence.extend(result.evidence);
-        let since = result.links.as_ref().unwrap_or(&active.before);
-        let counted = since.difference(&active.before, proxy, fault.symptom).await;
+        let counted = active
+            .before
+            .difference(result.probed.as_ref(), proxy, fault.symptom)
+            .await;
         injection.evidence.extend(counted);
         self.invalidate_proofs(&active.changes);
         let mut undoing = Vec::new();

@@ -155,6 +155,28 @@ pub(super) struct CounterSnapshot {
     late_closes: u64,
 }
 
+/// The counters around the requests of the probes, whose bytes are not cluster traffic.
+pub(super) struct ProbedPeriod {
+    /// `None` if the probes began with the fault.
+    pub(super) start: Option<CounterSnapshot>,
+    pub(super) end: CounterSnapshot,
+}
+
+/// Adds the bytes that a link has got between two readings of its counters.
+fn add_bytes(traffic: &mut Traffic, from: &Counters, until: &Counters) {
+    let done = until.since(from);
+    for stream in Stream::BOTH {
+        let done = done.stream(stream);
+        traffic.dropped_bytes += done.dropped_bytes;
+        traffic.forwarded_bytes += done.forwarded_bytes;
+        traffic.waited_byte_us += done.waited_byte_us;
+        let (now, then) = (until.stream(stream), from.stream(stream));
+        traffic.held_bytes += now
+            .held_bytes
+            .min(now.received_bytes().saturating_sub(then.received_bytes()));
+    }
+}
+
 impl CounterSnapshot {
     pub(super) async fn take(proxy: &FaultProxy, changes: &[Change]) -> CounterSnapshot {
         let mut snapshot = CounterSnapshot::default();
@@ -193,40 +215,34 @@ impl CounterSnapshot {
             .map_or(0, |counters| counters.connections_accepted)
     }
 
-    /// The traffic since this snapshot as evidence; `None` if the proxies have no counters. Closed connections are counted since
-    /// `before` the fault, because injecting it closes them.
+    /// The traffic since this snapshot as evidence, without the bytes of the `probed` period; `None` if the proxies have no counters.
+    /// All closed connections count, because injecting the fault closes them.
     pub(super) async fn difference(
         &self,
-        before: &CounterSnapshot,
+        probed: Option<&ProbedPeriod>,
         proxy: &FaultProxy,
         symptom: Symptom,
     ) -> Option<Evidence> {
-        if self.is_empty() {
+        let resumed = probed.map_or(self, |probed| &probed.end);
+        if resumed.is_empty() {
             return None;
         }
         let mut traffic = Traffic::default();
-        for (link, since) in &self.counters {
+        for (link, since) in &resumed.counters {
             let after = proxy.counters(link).await.ok()??;
-            let done = after.since(since);
-            for stream in Stream::BOTH {
-                let done = done.stream(stream);
-                traffic.dropped_bytes += done.dropped_bytes;
-                traffic.forwarded_bytes += done.forwarded_bytes;
-                traffic.waited_byte_us += done.waited_byte_us;
-                let (now, then) = (after.stream(stream), since.stream(stream));
-                traffic.held_bytes += now
-                    .held_bytes
-                    .min(now.received_bytes().saturating_sub(then.received_bytes()));
-            }
+            add_bytes(&mut traffic, since, &after);
             if let Symptom::ClosesLate(_) = symptom {
                 traffic.closed_late += proxy.late_closes(link).await?;
             }
-            traffic.connections_cut += before
-                .counters
-                .get(link)
-                .map_or(0, |before| after.since(before).connections_cut);
+            let Some(before) = self.counters.get(link) else {
+                continue;
+            };
+            traffic.connections_cut += after.since(before).connections_cut;
+            if let Some(until) = probed.and_then(|probed| probed.start.as_ref()?.counters.get(link)) {
+                add_bytes(&mut traffic, before, until);
+            }
         }
-        traffic.closed_late = traffic.closed_late.saturating_sub(self.late_closes);
+        traffic.closed_late = traffic.closed_late.saturating_sub(resumed.late_closes);
         let symptom = match symptom {
             Symptom::Delayed {
                 bytes,
@@ -239,7 +255,11 @@ impl CounterSnapshot {
             },
             other => other,
         };
-        Some(traffic.evidence(symptom, self.counters.len()))
+        let mut evidence = traffic.evidence(symptom, resumed.counters.len());
+        if !evidence.effective && probed.is_some_and(|probed| probed.start.is_some()) {
+            evidence.what += ", before and after the link probes";
+        }
+        Some(evidence)
     }
 }
 
@@ -247,9 +267,66 @@ impl CounterSnapshot {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use tokio::io::AsyncWriteExt;
+
     use super::*;
+    use crate::proxy::CutMode;
     use crate::syntax::Links;
     use crate::testbed::links::Route;
+
+    /// The evidence of a cut link that has got so many bytes before the probes, from them, and after them.
+    async fn counted(mode: CutMode, symptom: Symptom, sizes: [usize; 3]) -> Evidence {
+        let proxy = FaultProxy::embedded(1);
+        let node = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let upstream = node.local_addr().unwrap().to_string();
+        let changes = [Change {
+            link: "n1-n2".to_owned(),
+            address: proxy.create("n1-n2", &upstream).await.unwrap(),
+            kind: ChangeKind::Toxic(Toxic::new(Stream::Upstream, mode.kind().unwrap())),
+        }];
+        let mut snapshots = vec![CounterSnapshot::take(&proxy, &changes).await];
+        changes[0].apply(&proxy, std::iter::empty()).await.unwrap();
+        let mut sender = tokio::net::TcpStream::connect(changes[0].address).await.unwrap();
+        let (mut sent, deadline) = (0, testkit::Deadline::start());
+        for size in sizes {
+            sender.write_all(&vec![0; size]).await.unwrap();
+            sent += size as u64;
+            loop {
+                let counters = proxy.counters("n1-n2").await.unwrap().unwrap();
+                if counters.upstream.received_bytes() == sent {
+                    break;
+                }
+                tokio::time::sleep(deadline.pause("the proxy to read", &counters)).await;
+            }
+            snapshots.push(CounterSnapshot::take(&proxy, &changes).await);
+        }
+        let [before, start, end, _] = <[_; 4]>::try_from(snapshots).unwrap();
+        let probed = ProbedPeriod {
+            start: Some(start),
+            end,
+        };
+        let evidence = before.difference(Some(&probed), &proxy, symptom).await.unwrap();
+        proxy.shutdown().await;
+        evidence
+    }
+
+    #[tokio::test]
+    async fn the_bytes_before_and_after_the_probes_prove_a_cut_and_their_own_do_not() {
+        for (mode, symptom) in [(CutMode::Drop, Symptom::Dropped), (CutMode::Jam, Symptom::Held)] {
+            for (sizes, bytes) in [([3, 50, 0], 3), ([0, 50, 4], 4), ([3, 50, 4], 7), ([0, 50, 0], 0)] {
+                let seen = counted(mode, symptom, sizes).await;
+                assert!(
+                    seen.what.starts_with(&format!("{bytes} bytes of")),
+                    "{sizes:?}: {seen:?}"
+                );
+                assert_eq!(
+                    (seen.effective, seen.neutral),
+                    (bytes > 0, false),
+                    "{sizes:?}: {seen:?}"
+                );
+            }
+        }
+    }
 
     /// Otherwise a fault could count as proven by an effect that it does not have.
     #[tokio::test]

@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use self::probed_link::{ProbeKind, ProbeResult, ProbedLink};
-use super::links::{Change, ChangeKind, CounterSnapshot};
+use super::links::{Change, ChangeKind, CounterSnapshot, ProbedPeriod};
 use crate::cluster::{Cluster, Link};
 use crate::proxy::FaultProxy;
 use crate::testbed::{Symptom, evidence_of, neutral_evidence};
@@ -35,6 +35,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(400);
 const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 /// Time for the connections of the probes to close.
 const CLOSE_DELAY: Duration = Duration::from_millis(20);
+/// How long a probe that will get no response leaves the links to the cluster first, at most.
+const HEAD_START_MAX: Duration = Duration::from_millis(100);
 /// How many links are probed for each fault.
 const LINKS_PROBED_MAX: usize = 2;
 /// How many links are tried to find those that respond.
@@ -105,8 +107,14 @@ pub(super) struct Proof {
 #[derive(Default)]
 pub(super) struct ProofResult {
     pub(super) evidence: Vec<Evidence>,
-    /// The counters of the links after the traffic of the probes had ended; `None` without such traffic.
-    pub(super) links: Option<CounterSnapshot>,
+    /// `None` if the probes have sent nothing.
+    pub(super) probed: Option<ProbedPeriod>,
+}
+
+/// Whether a probe waits for its timeout, which can be half of the fault. The counters cannot tell its bytes from those of the cluster,
+/// and a store that waits for acknowledgements sends only at the start of the fault. So that start is counted before the probes begin.
+fn has_head_start(symptom: Symptom) -> bool {
+    matches!(symptom, Symptom::Dropped | Symptom::Held)
 }
 
 /// Probes that send no requests: the cluster's traffic proves the fault, as does a connection attempt if the fault refuses connections.
@@ -154,6 +162,7 @@ pub(super) async fn prepare(
         .filter(ProbedLink::is_alive)
         .collect();
     links.sort_by_key(|link| busy.contains(&link.name));
+    let distance = links.iter().filter_map(|link| link.round_trip).max();
     let mut candidates = JoinSet::new();
     for link in links.into_iter().take(LINKS_TRIED_MAX) {
         candidates.spawn(Probe::measure_baseline(link, probe_kind(symptom)));
@@ -165,6 +174,10 @@ pub(super) async fn prepare(
             break;
         }
     }
+    candidates.shutdown().await;
+    if has_head_start(symptom) && !known.is_empty() {
+        wait_for_closes(distance).await;
+    }
     Probes {
         probes,
         makes_requests: !known.is_empty(),
@@ -172,8 +185,13 @@ pub(super) async fn prepare(
     }
 }
 
+/// What the probes send while they close their connections is not cluster traffic. `distance` is the longest round trip to a proxy.
+async fn wait_for_closes(distance: Option<Duration>) {
+    sleep(CLOSE_DELAY + distance.unwrap_or_default()).await;
+}
+
 impl Proof {
-    /// Probes the effect of `changes`, which were just made. Each probe takes at most `timeout`.
+    /// Probes the effect of `changes`, which were just made for this `length` of time.
     pub(super) fn begin(
         proxy: Arc<FaultProxy>,
         symptom: Symptom,
@@ -183,8 +201,9 @@ impl Proof {
             makes_requests,
             refusing,
         }: Probes,
-        timeout: Duration,
+        length: Duration,
     ) -> Proof {
+        let timeout = probe_timeout(symptom, length);
         let mut proof = Proof::default();
         let is_invalid = Arc::clone(&proof.is_invalid);
         proof.tasks.spawn(async move {
@@ -197,11 +216,16 @@ impl Proof {
                     let what = "the protocol of its ports is unknown, and only the built-in proxies count traffic; run without --toxiproxy";
                     evidence.push(evidence_of(false, what.to_owned()));
                 }
-                return ProofResult { evidence, links: None };
+                return ProofResult { evidence, probed: None };
             }
             if probes.is_empty() {
                 let what = "none of its links responded right before it, so there is no baseline";
                 evidence.push(neutral_evidence(what.to_owned()));
+            }
+            let mut start = None;
+            if has_head_start(symptom) {
+                sleep(HEAD_START_MAX.min(length.saturating_sub(timeout) / 2)).await;
+                start = Some(CounterSnapshot::take(&proxy, &changes).await);
             }
             let distance = probes.iter().filter_map(|probe| probe.link.round_trip).max();
             let probes = probes.into_iter().map(|probe| probe.repeat(symptom, timeout));
@@ -212,10 +236,10 @@ impl Proof {
                     seen
                 });
             }
-            // What the probes send while they close their connections is not cluster traffic.
-            sleep(CLOSE_DELAY + distance.unwrap_or_default()).await;
-            let links = Some(CounterSnapshot::take(&proxy, &changes).await);
-            ProofResult { evidence, links }
+            wait_for_closes(distance).await;
+            let end = CounterSnapshot::take(&proxy, &changes).await;
+            let probed = Some(ProbedPeriod { start, end });
+            ProofResult { evidence, probed }
         });
         proof
     }
@@ -281,7 +305,7 @@ fn probe_kind(symptom: Symptom) -> ProbeKind {
 
 /// The maximum time for a probe: half of the fault, up to [`PROBE_TIMEOUT_MAX`]. If the fault is a longer delay, the probe gets the time
 /// it needs, as long as the fault is in force.
-pub(super) fn probe_timeout(symptom: Symptom, length: Duration) -> Duration {
+fn probe_timeout(symptom: Symptom, length: Duration) -> Duration {
     (length / 2)
         .min(PROBE_TIMEOUT_MAX)
         .max(symptom.least().unwrap_or_default() + RESPONSE_TIMEOUT / 4)
