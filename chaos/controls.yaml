@@ -132,11 +132,11 @@ stores:
       - *misdirected
 
   - target: examples/stores/tarantool/tarantool.yaml
-    with: { masters: one, wal_mode: fsync }
+    with: { masters: one, wal_mode: fsync, reads: log }
     refuse:
       - *forgets
-      - scenarios: [disk-errors, disk-full]
-        reason: Its manual ("Transaction model") allows dirty reads when a write of the log fails, and a store file cannot say that.
+      - scenarios: [disk-full]
+        reason: A master with a full disk sends its replicas nothing to write, so the fault on all nodes cannot take effect on them.
     known_bugs:
       - finding: tarantool-unsynced-log
         scenarios: [episodes]

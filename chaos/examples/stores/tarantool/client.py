@@ -8,11 +8,13 @@ class Client:
             node.host, node.port, socket_timeout=node.timeout, connection_timeout=node.timeout, fetch_schema=False
         )
         self.close = self.connection.close
+        self.barrier = "kv:replace { 'barrier' }" if node.settings.get("reads") == "log" else ""
 
     def run(self, lua: str, *arguments: str) -> Any:
-        """Nothing else runs on the node until the script writes, so a swap is atomic there."""
+        """Nothing else runs on the node until the transaction commits, so a swap is atomic there."""
         start = "if box.info.ro then return false end local kv, key, value, expected = box.space.kv, ..."
-        is_master, *result = self.connection.eval(f"{start} return true, (function() {lua} end)()", arguments)
+        transaction = f"box.atomic(function() {self.barrier} {lua} end)"
+        is_master, *result = self.connection.eval(f"{start} return true, {transaction}", arguments)
         if not is_master:
             raise Fail("the node is read-only")
         return result[0] if result else None

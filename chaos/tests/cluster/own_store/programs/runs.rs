@@ -86,31 +86,44 @@ fn no_process_of_a_client_outlives_a_killed_run() {
     scratch.wait_until_gone();
 }
 
-/// Runs a scenario of the example `tarantool`. Returns what was printed.
-fn run_tarantool(scratch: &Scratch, scenario: &str) -> String {
+/// Runs a scenario of the example `tarantool`, which has to end with this exit code. Returns what was printed.
+fn run_tarantool(scratch: &Scratch, scenario: &str, flags: &[&str], code: i32) -> String {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/stores/tarantool");
     for file in ["tarantool.yaml", "client.py", "whitewater.py"] {
         fs::copy(example.join(file), scratch.folder.path().join(file)).unwrap();
     }
     let scenario = fs::read_to_string(example.join(scenario)).unwrap();
-    let output = scratch.run(&scratch.write(&scenario), &[]);
+    let output = scratch.run(&scratch.write(&scenario), flags);
     scratch.wait_until_gone();
-    printed(&output, 0)
+    printed(&output, code)
 }
 
 #[test]
 #[ignore = "needs Tarantool (Debian: tarantool), and its connector for python3 (PyPI: tarantool)"]
 fn tarantool_diverges_with_several_masters_and_is_linearizable_with_one() {
     let (several, one) = (Scratch::new(), Scratch::new());
-    let printed = run_tarantool(&several, "anomaly.yaml");
+    let printed = run_tarantool(&several, "anomaly.yaml", &[], 0);
     assert!(printed.contains("https://www.tarantool.io/"), "{printed}");
     assert_eq!(
         several.status_of("converges"),
         CheckStatus::NotPromised,
         "{printed}"
     );
-    let printed = run_tarantool(&one, "cure.yaml");
+    let printed = run_tarantool(&one, "cure.yaml", &[], 0);
     for check in ["linearizable", "faults_effective"] {
         assert_eq!(one.status_of(check), CheckStatus::Pass, "{check}: {printed}");
+    }
+}
+
+#[test]
+#[ignore = "needs Tarantool (Debian: tarantool), and its connector for python3 (PyPI: tarantool)"]
+fn a_power_loss_undoes_a_read_of_tarantool_unless_it_waits_for_the_log() {
+    for (reads, code, status) in [
+        ("reads=memory", 1, CheckStatus::Violation),
+        ("reads=log", 0, CheckStatus::Pass),
+    ] {
+        let scratch = Scratch::new();
+        let printed = run_tarantool(&scratch, "dirty-reads.yaml", &["--with", reads], code);
+        assert_eq!(scratch.status_of("linearizable"), status, "{printed}");
     }
 }
