@@ -36,12 +36,13 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         let mut probes = if self.proofs.are_deferred && proxy.has_counters() {
             probe::without_requests(&self.cluster, fault.symptom, &changes)
         } else {
+            self.proofs_on(&changes).for_each(probe::Proof::cancel_head_start);
             let taken = self.changes().map(|change| change.link.clone()).collect();
             probe::prepare(&self.cluster, fault.symptom, &changes, &taken).await
         };
         let before = CounterSnapshot::take(proxy, &changes).await;
         probes.keep_used(&before);
-        self.invalidate_proofs(&changes);
+        self.proofs_on(&changes).for_each(probe::Proof::invalidate);
         let mut applying = Vec::new();
         for change in &changes {
             applying.push(change.apply(proxy, self.changes()));
@@ -84,7 +85,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             .difference(result.probed.as_ref(), proxy, fault.symptom)
             .await;
         injection.evidence.extend(counted);
-        self.invalidate_proofs(&active.changes);
+        self.proofs_on(&active.changes).for_each(probe::Proof::invalidate);
         let mut undoing = Vec::new();
         for change in &active.changes {
             undoing.push(change.undo(proxy, self.changes()));
@@ -101,14 +102,14 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// Invalidates running probes on links that are about to change.
-    fn invalidate_proofs(&self, changes: &[Change]) {
-        for other in self.links.values() {
-            let shared = |change: &Change| other.changes.iter().any(|theirs| theirs.link == change.link);
-            if changes.iter().any(shared) {
-                other.proof.invalidate();
-            }
-        }
+    /// The proofs of the faults in force that share a link with these changes.
+    fn proofs_on<'a>(&'a self, changes: &'a [Change]) -> impl Iterator<Item = &'a probe::Proof> {
+        let is_shared = |theirs: &Change| changes.iter().any(|change| change.link == theirs.link);
+        let others = self
+            .links
+            .values()
+            .filter(move |other| other.changes.iter().any(is_shared));
+        others.map(|other| &other.proof)
     }
 
     /// Tells the cluster what the faults in force do to new connections.

@@ -157,7 +157,7 @@ pub(super) struct CounterSnapshot {
 
 /// The counters around the requests of the probes, whose bytes are not cluster traffic.
 pub(super) struct ProbedPeriod {
-    /// `None` if the probes began with the fault.
+    /// `None` if nothing was counted before the probes.
     pub(super) start: Option<CounterSnapshot>,
     pub(super) end: CounterSnapshot,
 }

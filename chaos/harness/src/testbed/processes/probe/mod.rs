@@ -59,6 +59,8 @@ pub(super) struct Probes {
     makes_requests: bool,
     /// The other links, if the fault refuses connections: then a probe does not reach the node.
     refusing: Vec<Refusing>,
+    /// The changes whose links are counted during the head start, since no request of a probe can be under way on them.
+    quiet: Vec<Change>,
 }
 
 impl Probes {
@@ -102,6 +104,7 @@ impl Refusing {
 pub(super) struct Proof {
     tasks: JoinSet<ProofResult>,
     is_invalid: Arc<AtomicBool>,
+    is_head_start_cancelled: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -123,6 +126,7 @@ pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[C
     Probes {
         probes: Vec::new(),
         makes_requests: false,
+        quiet: Vec::new(),
         refusing: refusing(
             cluster,
             symptom,
@@ -162,26 +166,43 @@ pub(super) async fn prepare(
         .filter(ProbedLink::is_alive)
         .collect();
     links.sort_by_key(|link| busy.contains(&link.name));
+    links.truncate(LINKS_TRIED_MAX);
     let distance = links.iter().filter_map(|link| link.round_trip).max();
+    let tried = Vec::from_iter(links.iter().map(|link| link.name.clone()));
     let mut candidates = JoinSet::new();
-    for link in links.into_iter().take(LINKS_TRIED_MAX) {
+    for link in links {
         candidates.spawn(Probe::measure_baseline(link, probe_kind(symptom)));
     }
     let mut probes = Vec::new();
-    while let Some(probe) = candidates.join_next().await {
-        probes.extend(probe.ok().flatten());
-        if probes.len() == LINKS_PROBED_MAX {
-            break;
-        }
-    }
-    candidates.shutdown().await;
-    if has_head_start(symptom) && !known.is_empty() {
+    collect(&mut candidates, &mut probes, LINKS_PROBED_MAX).await;
+    let mut quiet = Vec::new();
+    if has_head_start(symptom) && cluster.proxy().has_counters() && !probes.is_empty() {
+        // A response that is still due would meet the fault, so its link is not quiet.
+        let _ = tokio::time::timeout(
+            HEAD_START_MAX,
+            collect(&mut candidates, &mut probes, LINKS_TRIED_MAX),
+        )
+        .await;
+        let has_responded = |link: &String| probes.iter().any(|probe| probe.link.name == *link);
+        let is_quiet = |link: &String| !busy.contains(link) && (has_responded(link) || !tried.contains(link));
+        quiet.extend(changes.iter().filter(|change| is_quiet(&change.link)).cloned());
+        probes.truncate(LINKS_PROBED_MAX);
         wait_for_closes(distance).await;
     }
     Probes {
         probes,
         makes_requests: !known.is_empty(),
         refusing,
+        quiet,
+    }
+}
+
+/// Waits until there are so many probes, or no candidate is left.
+async fn collect(candidates: &mut JoinSet<Option<Probe>>, probes: &mut Vec<Probe>, wanted: usize) {
+    while probes.len() < wanted
+        && let Some(probe) = candidates.join_next().await
+    {
+        probes.extend(probe.ok().flatten());
     }
 }
 
@@ -200,12 +221,14 @@ impl Proof {
             probes,
             makes_requests,
             refusing,
+            quiet,
         }: Probes,
         length: Duration,
     ) -> Proof {
         let timeout = probe_timeout(symptom, length);
         let mut proof = Proof::default();
         let is_invalid = Arc::clone(&proof.is_invalid);
+        let is_cancelled = Arc::clone(&proof.is_head_start_cancelled);
         proof.tasks.spawn(async move {
             let mut evidence = vec![confirm_in_force(&proxy, &changes).await];
             for link in refusing {
@@ -223,9 +246,10 @@ impl Proof {
                 evidence.push(neutral_evidence(what.to_owned()));
             }
             let mut start = None;
-            if has_head_start(symptom) {
+            if !quiet.is_empty() {
                 sleep(HEAD_START_MAX.min(length.saturating_sub(timeout) / 2)).await;
-                start = Some(CounterSnapshot::take(&proxy, &changes).await);
+                let counted = CounterSnapshot::take(&proxy, &quiet).await;
+                start = (!is_cancelled.load(Ordering::Relaxed)).then_some(counted);
             }
             let distance = probes.iter().filter_map(|probe| probe.link.round_trip).max();
             let probes = probes.into_iter().map(|probe| probe.repeat(symptom, timeout));
@@ -247,6 +271,11 @@ impl Proof {
     /// Makes all results neutral, because another fault starts or ends on the same links.
     pub(super) fn invalidate(&self) {
         self.is_invalid.store(true, Ordering::Relaxed);
+    }
+
+    /// Leaves a head start that is still running uncounted, because another fault is about to send requests over the same links.
+    pub(super) fn cancel_head_start(&self) {
+        self.is_head_start_cancelled.store(true, Ordering::Relaxed);
     }
 
     /// Waits until all probes have finished.
