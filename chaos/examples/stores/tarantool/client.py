@@ -2,16 +2,21 @@ from typing import Any
 import tarantool
 from whitewater import Fail, Node, serve
 
+BARRIERS = {"memory": "", "log": "kv:replace { 'barrier' }"}
+
 class Client:
     def __init__(self, node: Node) -> None:
         self.connection = tarantool.Connection(
             node.host, node.port, socket_timeout=node.timeout, connection_timeout=node.timeout, fetch_schema=False
         )
         self.close = self.connection.close
-        self.barrier = "kv:replace { 'barrier' }" if node.settings.get("reads") == "log" else ""
+        reads = node.settings.get("reads", "memory")
+        if reads not in BARRIERS:
+            raise SystemExit(f"the setting `reads` is `{reads}`; write `memory` or `log`")
+        self.barrier = BARRIERS[reads]
 
     def run(self, lua: str, *arguments: str) -> Any:
-        """Nothing else runs on the node until the transaction commits, so a swap is atomic there."""
+        """Nothing else runs on the node until the commit begins, so a swap is atomic there."""
         start = "if box.info.ro then return false end local kv, key, value, expected = box.space.kv, ..."
         transaction = f"box.atomic(function() {self.barrier} {lua} end)"
         is_master, *result = self.connection.eval(f"{start} return true, {transaction}", arguments)
