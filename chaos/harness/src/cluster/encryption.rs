@@ -101,7 +101,8 @@ impl Cluster {
         for name in names {
             let named = self.with_name(security.clone(), node, &name);
             match self
-                .connect_as_client(&self.address_for_clients(node), &named)
+                .contact(&self.address_for_clients(node), &named)
+                .connect(ANSWER_TIMEOUT)
                 .status(ANSWER_TIMEOUT)
                 .await
             {

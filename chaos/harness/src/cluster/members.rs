@@ -8,7 +8,7 @@ use reports::record::{NodeSample, Role};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Cluster, ClusterError};
-use crate::store::{Observer, QuotaGauge};
+use crate::store::Observer;
 
 /// Time for a member to report its identity after its start. Without a quorum, it may say nothing.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -119,17 +119,6 @@ impl Cluster {
                 Some(_) => sleep(POLL_INTERVAL).await,
             }
         }
-    }
-
-    /// A gauge for each member, with its name and host. None if the store has no quota.
-    pub(crate) fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
-        let gauges = self.nodes.iter().enumerate().filter_map(|(node, process)| {
-            let gauge = self
-                .kind
-                .quota_gauge(&self.observed(process).1, self.security())?;
-            Some((self.member_name(node), gauge))
-        });
-        gauges.collect()
     }
 
     fn member_error(&self, node: usize, what: &str) -> ClusterError {

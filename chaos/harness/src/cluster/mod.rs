@@ -35,6 +35,7 @@ mod replacement;
 mod secrets;
 mod shutdown;
 mod starting;
+mod survey;
 mod url;
 
 use std::collections::BTreeMap;
@@ -145,7 +146,7 @@ pub struct Cluster {
     /// The versions with which nodes have come back, in their order.
     later_versions: Vec<String>,
     /// Set if nothing else is known of the cluster.
-    url: Option<crate::store::Access>,
+    url: Option<crate::store::Surveyed>,
     /// Declared after the nodes, so that its alias outlives them.
     folder: PlainFolder,
 }
@@ -413,25 +414,6 @@ impl Cluster {
         tokio::time::timeout(limit, either).await.is_ok()
     }
 
-    /// The settings that decide what the store guarantees, from the first node that reports them.
-    pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
-        /// Nothing is under load yet, and each node is only asked once.
-        const LIMIT: Duration = Duration::from_secs(5);
-        let of_url = self
-            .url
-            .as_ref()
-            .map(|access| stores::endpoints::client::settings_of(&access.url).clone());
-        let client = of_url.unwrap_or_default();
-        for node in 0..self.plan.seats.len() {
-            let address = self.address_for_clients(node);
-            let asked = self.kind.settings_in_force(&address, self.security(), &client);
-            if let Ok(Some(settings)) = tokio::time::timeout(LIMIT, asked).await {
-                return Some(settings);
-            }
-        }
-        None
-    }
-
     /// Records that a node comes back with this version of the store.
     pub(crate) fn note_version(&mut self, version: String) {
         if !self.later_versions.contains(&version) {
@@ -507,7 +489,7 @@ impl Cluster {
     /// The client with these of its settings changed.
     pub(crate) fn target_with(&self, settings: crate::store::Settings) -> Result<Arc<dyn Target>, String> {
         match &self.url {
-            Some(access) => access.client(settings),
+            Some(surveyed) => surveyed.access.client(settings),
             None => self.target.with_settings(&settings),
         }
     }

@@ -41,8 +41,8 @@ pub(crate) enum Failure {
         "the cluster accepted a write before the run, but none within {0:?} before the load\n{1}\nsee the logs of its nodes"
     )]
     Unresponsive(Duration, String),
-    #[error("the cluster accepts no write, so nothing was done to it: {0}\n{1}")]
-    NotServing(String, &'static str),
+    #[error("no fault was injected, since the cluster cannot be tested: {0}")]
+    Unfit(String),
     #[error(
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
     )]
@@ -61,7 +61,7 @@ pub(crate) enum Failure {
     )]
     FailoverTime(String),
     #[error("nothing was done to the cluster: {0}")]
-    Quota(String),
+    Untouched(String),
     #[error(transparent)]
     Panicked(#[from] Panic),
     #[error("no fault was injected")]

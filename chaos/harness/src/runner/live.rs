@@ -9,14 +9,13 @@ use tokio::net::TcpListener;
 
 use super::abort;
 use super::cleanup::clean_up;
-use super::drive::{check_measurable, connect, drive, try_one_write};
+use super::drive::{check_measurable, connect, drive};
 use super::failure::Failure;
-use super::footprint::WriteVolume;
 use super::keys::Keys;
 use super::leftovers::Leftovers;
 use super::quota::QuotaGuard;
-use super::{NODES, Run, RunEvent, adapter, hosts, log_times, store_record};
-use crate::cluster::{Cluster, ClusterConfig, ClusterError, Hosts};
+use super::{NODES, Run, RunEvent, adapter, external, hosts, log_times, store_record};
+use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
 use crate::node::LogWatch;
 use crate::panics::catch_async;
@@ -123,7 +122,7 @@ async fn start_and_drive(
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);
     let tell = |what| (run.on_event)(RunEvent::Host { what });
-    let (result, left) = match catch_async(take_over(run, &mut testbed, &keys)).await {
+    let (result, left) = match catch_async(external::take_over(run, &mut testbed, &keys)).await {
         Ok(quota) => {
             let meter = quota.as_ref().map(QuotaGuard::meter);
             let result = catch_async(drive(
@@ -140,13 +139,12 @@ async fn start_and_drive(
             // First, because a fault that was cut short may have left too few nodes to delete anything.
             testbed.release_nodes().await;
             let left = delete_keys(run, &keys, &service, testbed.cluster()).await;
-            quota.iter().map(QuotaGuard::describe_end).for_each(tell);
+            quota.iter().filter_map(QuotaGuard::describe_end).for_each(tell);
             let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
             testbed.errors().repairs.extend(alarm);
             (result, left)
         }
-        // A cluster that takes no write takes no deletion either.
-        Err(failure @ Failure::NotServing(..)) => (Err(failure), None),
+        Err(failure @ Failure::Untouched(_)) => (Err(failure), None),
         Err(failure) => {
             testbed.release_nodes().await;
             (
@@ -197,63 +195,21 @@ async fn open_testbed(
     ports: &PortWatch,
     manifest: &mut Manifest,
 ) -> Result<Processes, Failure> {
-    let Some(access) = run.scenario.cluster.access() else {
+    let Some(surveyed) = run.surveyed else {
         let watch_ports = |cluster: &Cluster| ports.follow(spec, cluster);
         let started = Processes::start(spec, proxy, &mut run.interrupt.clone(), &watch_ports).await;
         return started
             .map_err(|error| adapter::explain(run, error.into(), ports))?
             .ok_or(Failure::Interrupted);
     };
-    let access = access.map_err(ClusterError::here)?;
-    for what in access.url.warnings(&access.security) {
-        (run.on_event)(RunEvent::Host {
-            what: format!("warning: {what}"),
-        });
-    }
-    let testbed = Processes::at_url(spec, access, run.interrupt.clone())?;
-    let client = testbed.cluster().target();
-    client
-        .start_client(run.scenario.workload.timeout.0)
-        .await
-        .map_err(Failure::ClientProgram)?;
-    store_record::add_software(&testbed.cluster().survey().await?, manifest);
-    Ok(testbed)
-}
-
-/// If the cluster is external: says what the run will write, checks that there is room for it and that a write succeeds, and only then
-/// puts the proxies between its nodes.
-async fn take_over(
-    run: &Run<'_>,
-    testbed: &mut Processes,
-    keys: &Keys,
-) -> Result<Option<QuotaGuard>, Failure> {
-    let Some(prefix) = keys.own_prefix() else {
-        return Ok(None);
-    };
-    let tell = |what| (run.on_event)(RunEvent::Host { what });
-    let volume = WriteVolume::of(run.scenario);
-    let quota = QuotaGuard::start(testbed.quota_gauges(), volume, &testbed.errors().abort).await;
-    let quota = quota.map_err(Failure::Quota)?;
-    quota.iter().map(QuotaGuard::describe_start).for_each(tell);
-    tell(format!(
-        "writing {volume}, only to keys that begin with `{prefix}`, which are deleted at the end"
-    ));
-    try_one_write(run, &testbed.service(), keys).await?;
-    if !run.scenario.is_drill() {
-        testbed.intercept_links().await?;
-    }
-    Ok(quota)
+    store_record::add_software(&surveyed.software, manifest);
+    Ok(Processes::at_url(spec, surveyed, run.interrupt.clone())?)
 }
 
 /// Deletes the keys of the run where others may have data. Returns a note if some may be left.
 async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service, cluster: &Cluster) -> Option<String> {
     keys.own_prefix()?;
-    let (setting, mut service) = (stores::store::REMOVING, service.clone());
-    if service.target.client_settings().contains(&setting.0) {
-        let removing = cluster.target_with([(setting.0.to_owned(), setting.1.to_owned())].into());
-        service.target = removing.unwrap_or(service.target);
-    }
-    let service = &service;
+    let service = &external::removing(cluster, service);
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
     keys.delete(&client, service).await

@@ -16,6 +16,7 @@ mod adapter;
 mod cleanup;
 mod drive;
 mod event;
+mod external;
 mod failure;
 mod finished;
 mod footprint;
@@ -45,6 +46,7 @@ use tokio::sync::watch;
 use self::failure::Failure;
 use crate::panics::{self, catch_async};
 use crate::scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
+use crate::store::Surveyed;
 use crate::verdict::RunRecord;
 
 pub(crate) use self::cleanup::remove_data;
@@ -137,6 +139,8 @@ pub(crate) struct Run<'a> {
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
     place: Option<&'a Inventory>,
+    /// The cluster of a drill.
+    surveyed: Option<&'a Surveyed>,
     folder: &'a RunFolder,
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
@@ -294,7 +298,14 @@ async fn steered(
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
     let options = &effective_options(place, options);
-    let refusal = refusal(place, scenario, options);
+    let surveyed = match refusal(place, scenario, options) {
+        Some(refusal) => Err(Failure::Refused(Box::new(refusal))),
+        None => catch_async(external::survey(scenario, options, interrupt.clone(), on_event)).await,
+    };
+    let (surveyed, failure) =
+        surveyed.map_or_else(|failure| (None, Some(failure)), |surveyed| (surveyed, None));
+    let on_cluster = surveyed.as_ref().map(|surveyed| scenario.on(surveyed));
+    let scenario = on_cluster.as_ref().unwrap_or(scenario);
     // The record contains all random choices, so that the run can be repeated as it is.
     let scenario = &as_drawn(place, scenario, options.executable(), options.seed)
         .with_clients_of(options.engine)
@@ -314,14 +325,15 @@ async fn steered(
         timed: OnceLock::new(),
         options,
         place,
+        surveyed: surveyed.as_ref(),
         folder: &folder,
         interrupt,
         steering,
         on_event,
         abort_notice: OnceLock::new(),
     };
-    let ended = match (refusal, options.engine) {
-        (Some(refusal), _) => Err(Failure::Refused(Box::new(refusal))),
+    let ended = match (failure, options.engine) {
+        (Some(failure), _) => Err(failure),
         (None, Engine::Process) => catch_async(live::run(&run, &mut manifest)).await,
         (None, Engine::Sim) => catch_async(simulator::run(&run, &mut manifest)).await,
     };
@@ -448,6 +460,7 @@ mod tests {
             timed: OnceLock::new(),
             options: &options,
             place: None,
+            surveyed: None,
             folder: &folder,
             interrupt: watch::channel(false).1,
             steering: &Steering::default(),

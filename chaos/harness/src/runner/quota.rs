@@ -64,7 +64,7 @@ enum Alarm {
 }
 
 impl QuotaGuard {
-    /// Asks all members, each given with its name, and watches them from then on. `None` without gauges. An error says why the run must not
+    /// Asks all members, each given with its name, and watches them from then on. `None` if none reports a quota or keeps a history. An error says why the run must not
     /// begin.
     pub(super) async fn start(
         gauges: Vec<(String, Box<dyn QuotaGauge>)>,
@@ -79,15 +79,25 @@ impl QuotaGuard {
             if let Some(alarm) = describe_alarms(&usage) {
                 return Err(alarm);
             }
-            members.push((name, usage, gauge));
+            members.extend((usage.quota.is_some() || usage.keeps_history).then_some((name, usage, gauge)));
         }
         let Some((name, usage, _)) = members.iter().min_by_key(|(_, usage, _)| room(usage)) else {
             return Ok(None);
         };
         if room(usage) <= volume.bytes().unwrap_or(volume.bytes_each) {
+            let history = if usage.keeps_history {
+                ", and deleting its keys frees nothing"
+            } else {
+                ""
+            };
+            let shrink = if room(usage) > 0 {
+                "lower the duration or the rate, or, "
+            } else {
+                ""
+            };
             return Err(format!(
-                "the load would write {volume}, but there is room for only {}: {}, a run may fill {QUOTA_PERCENT_MAX} % of that, \
-                 and deleting its keys frees nothing; lower `duration`, `rate` or `value_size` in the scenario, or, {}",
+                "the load would write {volume}, but there is room for only {}: {}, of which a run may fill {QUOTA_PERCENT_MAX} %{history}; \
+                 {shrink}{}",
                 format::bytes(room(usage)),
                 describe(name, usage),
                 usage.remedy
@@ -136,11 +146,13 @@ impl QuotaGuard {
         self.meter.lock().is_armed = false;
     }
 
-    /// What the run has left in the databases.
-    pub(super) fn describe_end(&self) -> String {
+    /// What the run has left in the databases, if they keep a history.
+    pub(super) fn describe_end(&self) -> Option<String> {
         let state = self.meter.lock();
         let (growth, remedy) = (format::bytes(state.growth), &state.remedy);
-        format!("the database has grown by {growth}, and keeps the history of the deleted keys; {remedy}")
+        state.tightest.1.keeps_history.then(|| {
+            format!("the database has grown by {growth}, and keeps the history of the deleted keys; {remedy}")
+        })
     }
 }
 
@@ -263,6 +275,7 @@ mod tests {
             Member(Arc::new(Mutex::new(Some(QuotaUsage {
                 size,
                 quota: Some(quota),
+                keeps_history: true,
                 alarms: Vec::new(),
                 remedy: "compact".to_owned(),
             }))))

@@ -7,9 +7,9 @@ use stores::endpoints::client::settings_of;
 use stores::endpoints::{Endpoints, split_file};
 
 use super::{Cluster, Problem, Scenario, Setting, Store};
-use crate::store::{Access, Assumption};
+use crate::store::{Access, Assumption, Surveyed};
 
-/// A run calls the addresses `n1` to `n9`.
+/// The most addresses in a URL.
 const ADDRESSES_MAX: usize = 9;
 /// The size of the cluster behind fewer addresses, as far as its guarantees depend on it.
 const MEMBERS_MIN: u32 = 3;
@@ -64,7 +64,14 @@ impl Cluster {
     /// Takes the store, the number of nodes and the settings of the client from the URL, if there is one.
     pub(super) fn follow_url(&mut self) -> Result<(), Problem> {
         let (Some(url), Some(endpoints)) = (self.url.clone(), self.endpoints()) else {
-            return Ok(());
+            return match self.target.file().and_then(stores::builtin::variants::topology) {
+                Some(_) => Err(Problem::error(
+                    self.target.location(),
+                    format!("`{}` is only tested as a running cluster", self.target.value),
+                )
+                .note("name that by `url`")),
+                None => Ok(()),
+            };
         };
         let refuse = |why: String| Problem::error(url.location(), why);
         if let Some(name) = variables::first_unset(&url) {
@@ -117,6 +124,7 @@ impl Cluster {
                 url,
                 security,
                 settings: self.settings(),
+                variant: None,
             })
         }))
     }
@@ -126,6 +134,14 @@ impl Scenario {
     /// Whether the cluster is known only by its URL.
     pub(crate) fn is_drill(&self) -> bool {
         self.cluster.url.is_some()
+    }
+
+    /// This drill on the store and the nodes that its cluster has described.
+    pub(crate) fn on(&self, surveyed: &Surveyed) -> Scenario {
+        let mut scenario = self.clone();
+        scenario.cluster.target.value = surveyed.store.clone();
+        scenario.cluster.nodes.value = surveyed.addresses.len() as u32;
+        scenario
     }
 
     /// Whether the faults of this drill are made by hand, so that the run has to notice them.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use hosts::security::client::Security;
 use loadgen::target::Target;
+use storefile::StoreFile;
 use stores::endpoints::Endpoints;
-use stores::endpoints::client::client_with;
+use stores::endpoints::client::{client_with, settings_of};
 
 use super::Settings;
 
@@ -15,14 +16,29 @@ pub(crate) struct Access {
     pub(crate) url: Endpoints,
     pub(crate) security: Security,
     pub(crate) settings: Settings,
+    /// The store file that the cluster's answers have put in the place of the URL's.
+    pub(crate) variant: Option<&'static StoreFile>,
 }
 
 impl Access {
     /// The client, with these settings in the place of those of the scenario.
     pub(crate) fn client(&self, changed: Settings) -> Result<Arc<dyn Target>, String> {
-        client_with(
+        let client = client_with(
             &self.url,
             &self.settings.clone().into_iter().chain(changed).collect(),
-        )
+        )?;
+        Ok(match self.variant {
+            Some(file) => stores::declared::with_client(file, Settings::new(), client),
+            None => client,
+        })
+    }
+
+    /// The settings of the URL, and those of the scenario.
+    pub(super) fn all_settings(&self) -> Settings {
+        settings_of(&self.url)
+            .clone()
+            .into_iter()
+            .chain(self.settings.clone())
+            .collect()
     }
 }

@@ -6,6 +6,7 @@ mod example;
 mod file;
 mod network;
 mod referenced_files;
+mod survey;
 mod syntax;
 
 use std::path::Path;
@@ -25,6 +26,7 @@ pub(crate) use stores::store::{
     StoreError, StoreKind, channel, settings,
 };
 pub use stores::store::{Feature, Placeholder};
+pub(crate) use survey::{Surveyed, Visitor, survey};
 
 /// The store under test.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -187,7 +187,10 @@ impl<'de> Deserialize<'de> for Word {
         match String::deserialize(deserializer)?.as_str() {
             COMMAND => Ok(Word::Command),
             RECORDED => Ok(Word::Recorded),
-            word => match Store::named(word) {
+            // The record of a drill may name a variant, which no command line does.
+            word => match stores::builtin::variants::named(word)
+                .map_or_else(|| Store::named(word), |file| Ok(Store::File(file)))
+            {
                 Ok(store) => Ok(Word::Whole(store)),
                 Err(_) => Err(de::Error::unknown_variant(word, &CHOICES)),
             },

@@ -24,6 +24,8 @@ pub(crate) struct Service {
     pub(crate) target: Arc<dyn Target>,
     /// What clients need for their connections.
     pub(crate) security: Security,
+    /// How many connections the load may open to each node; 0 leaves that to its client.
+    pub(crate) connections: usize,
     /// Whether every node accepts every operation, so that clients should use all of them.
     pub(crate) serves_anywhere: bool,
     /// Checks that need more information than the nodes provide, each with the reason.

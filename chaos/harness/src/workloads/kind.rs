@@ -1,11 +1,12 @@
 //! A workload without its types, as the rest of the suite sees it.
 
 use record::{CheckName, Nanos, RecordError, RunFolder};
+use stores::target::BoxFuture;
 
 use super::checks::{self, Requests};
 use super::clients::Clients;
 use super::workload::{Info, Operation, Workload};
-use super::{Chosen, Histories, Plan, Rules, Start};
+use super::{Chosen, Histories, Plan, Rehearsal, Rules, Start};
 use crate::analysis::timeline::Judged;
 use crate::store::Store;
 use crate::syntax::{Location, Problem, Spanned};
@@ -24,6 +25,7 @@ pub(crate) trait Kind: Sync {
     fn lint(&self, plan: &Plan<'_>, problems: &mut Vec<Problem>);
     /// See [`Workload::load`].
     fn load(&self, chosen: &Chosen) -> (u32, f64);
+    fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>>;
     fn start(&self, start: &Start<'_>, clients: &mut Clients);
     fn is_enough(&self, plan: &Plan<'_>, histories: &Histories) -> bool;
     fn cut_off(&self, histories: &mut Histories, now: Nanos);
@@ -91,6 +93,13 @@ impl<W: Workload> Kind for Entry<W> {
 
     fn load(&self, chosen: &Chosen) -> (u32, f64) {
         (self.settings)(chosen).map_or((0, 0.0), |workload| workload.load())
+    }
+
+    fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>> {
+        match self.of(rehearsal.plan) {
+            Some(workload) => workload.rehearse(rehearsal),
+            None => Box::pin(std::future::ready(Ok(()))),
+        }
     }
 
     fn start(&self, start: &Start<'_>, clients: &mut Clients) {

@@ -9,7 +9,7 @@ use stores::target::BoxFuture;
 
 use super::checks::Found;
 use super::clients::Launch;
-use super::{Mistake, Plan, Rules, Trial};
+use super::{Mistake, Plan, Rehearsal, Rules, Trial};
 use crate::analysis::timeline::Span;
 use crate::syntax::{Location, Problem};
 
@@ -61,6 +61,9 @@ pub(crate) trait Workload: Default + 'static {
 
     /// The number of its clients, and the most operations per second that they record together.
     fn load(&self) -> (u32, f64);
+
+    /// Makes each kind of its requests once.
+    fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>>;
 
     /// Starts its clients.
     fn start(&self, launch: Launch<'_, Self::Operation>);

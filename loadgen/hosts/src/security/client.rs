@@ -113,6 +113,12 @@ impl Security {
         self
     }
 
+    /// Lets the connections of all clones share one count of [abandoned](crate::sockets::Abandoned) ones. That is not serialized.
+    pub fn counting_abandoned(mut self) -> Security {
+        self.wire.abandoned = Some(crate::sockets::Abandoned::default());
+        self
+    }
+
     /// The settings for connections that are not made by a `Client`. The token is missing, because its form depends on the store.
     pub fn without_token(&self) -> &wire::Security {
         &self.wire

@@ -31,6 +31,8 @@ pub struct Security {
     /// Where later values of `credential` come from.
     #[doc(hidden)]
     pub renewal: Option<Arc<Renewal>>,
+    /// Set if a connection with an unanswered request still counts after its client has given up.
+    pub abandoned: Option<crate::sockets::Abandoned>,
     /// By address, the names of servers that are reached at other addresses than their own.
     server_names: BTreeMap<String, ServerName<'static>>,
 }

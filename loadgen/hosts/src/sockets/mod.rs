@@ -5,6 +5,7 @@
 //!
 //! Only finds processes of the same user, and IPv4 connections within this machine.
 
+mod abandoned;
 mod callers;
 mod kind;
 mod listeners;
@@ -19,6 +20,7 @@ use std::sync::{Mutex, PoisonError};
 
 use nix::sys::socket::AddressFamily;
 
+pub use abandoned::Abandoned;
 pub use callers::Callers;
 pub use kind::SocketKind;
 pub use listeners::{Listener, listeners};

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod tests;
+pub mod variants;
 
 use std::sync::{Arc, LazyLock};
 
@@ -119,5 +120,6 @@ pub fn text(name: &str) -> Option<&'static str> {
 
 /// Whether a file belongs to a built-in store, so that the user has not written it and cannot open it.
 pub fn has(other: &StoreFile) -> bool {
-    file(&other.name).is_some_and(|file| file.path == other.path && file.text == other.text)
+    let own = file(&other.name).or_else(|| variants::named(&other.name));
+    own.is_some_and(|file| file.path == other.path && file.text == other.text)
 }

@@ -11,9 +11,10 @@ use storefile::{Placeholders, StoreFile};
 
 use super::observe::{Observation, observed_port};
 use super::{Launcher, launcher, operators, parts, programs};
+use crate::builtin;
 use crate::store::{
-    Answer, Attempt, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol, QuotaGauge,
-    Settings, StoreError, StoreInfo, StoreKind,
+    Answer, Attempt, Contact, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol,
+    QuotaGauge, Settings, StoreError, StoreInfo, StoreKind, Survey,
 };
 use crate::target::{ClusterState, Installed, LocalError, Plan, Startup, Target};
 
@@ -125,6 +126,14 @@ struct DeclaredStore {
     shares_addresses: bool,
 }
 
+impl DeclaredStore {
+    /// The file's own inspector. At a URL, that of its built-in client stands in for a missing one.
+    fn inspector_for(&self, contact: Contact<'_>) -> Option<&'static dyn Inspector> {
+        let of_client = || Some(builtin::named(self.file.client.builtin.as_ref()?)?.inspector);
+        self.inspector.or_else(|| of_client().filter(|_| contact.at_url))
+    }
+}
+
 impl StoreKind for DeclaredStore {
     fn target(&self) -> Arc<dyn Target> {
         Arc::clone(&self.target)
@@ -216,13 +225,27 @@ impl StoreKind for DeclaredStore {
         Box::pin(parts::is_settled(self.file, &self.launcher.settings, plan, limit))
     }
 
-    fn settings_in_force<'a>(
-        &'a self,
-        address: &'a str,
-        security: &'a Security,
-        client: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(async move { self.inspector?.settings_in_force(address, security, client).await })
+    fn survey<'a>(&'a self, contact: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(async move {
+            match (self.inspector, self.inspector_for(contact)) {
+                (Some(inspector), _) => inspector.survey(contact).await,
+                (None, Some(borrowed)) if self.file.is_built_in() => borrowed.survey(contact).await,
+                // The file says how the store is built and what it guarantees, and its server may speak only a part of the protocol.
+                (None, Some(borrowed)) => {
+                    let Survey {
+                        harm,
+                        free_connections,
+                        ..
+                    } = borrowed.survey(contact).await.unwrap_or_default();
+                    Ok(Survey {
+                        harm,
+                        free_connections,
+                        ..Survey::default()
+                    })
+                }
+                (None, None) => Ok(Survey::default()),
+            }
+        })
     }
 
     fn introduction<'a>(
@@ -245,8 +268,8 @@ impl StoreKind for DeclaredStore {
         self.inspector?.term_in_status(status)
     }
 
-    fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
-        self.inspector?.quota_gauge(address, security)
+    fn quota_gauge(&self, contact: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
+        self.inspector_for(contact)?.quota_gauge(contact)
     }
 
     fn observed_port(&self) -> usize {

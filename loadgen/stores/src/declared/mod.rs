@@ -28,4 +28,4 @@ pub(crate) use kind::store_kind;
 pub use launcher::{Launcher, start_commands};
 pub use programs::{short_version, version, version_number};
 pub use step::{Step, StepOutput};
-pub use target::target;
+pub use target::{target, with_client};

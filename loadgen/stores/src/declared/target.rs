@@ -8,9 +8,10 @@ use storefile::{StoreFile, model};
 
 use super::load::FileLaunch;
 use super::{builtin, http, parts, program};
+use crate::builtin::variants;
 use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
-use crate::store::Settings;
+use crate::store::{Settings, Topology};
 use crate::target::{
     BoxFuture, ClientBreak, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient,
     RangeOptions, Reply, Sharding, Target, TransactionClient, TransactionOptions,
@@ -28,11 +29,16 @@ pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn T
         // The file has been checked: its client is a program.
         None => program::client(file, &settings),
     };
-    Ok(Arc::new(Declared {
+    Ok(with_client(file, given, client))
+}
+
+/// The store of a file with these settings, behind a client that is already made.
+pub fn with_client(file: &'static StoreFile, settings: Settings, client: Arc<dyn Target>) -> Arc<dyn Target> {
+    Arc::new(Declared {
         file,
         launch: FileLaunch {
             file: file.for_load(),
-            settings: given,
+            settings,
             // Only built-in clients learn from a node whom it follows.
             has_leader: file.client.builtin.is_some()
                 && file.shards.is_none()
@@ -41,7 +47,7 @@ pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn T
             withheld: |_| false,
         },
         client,
-    }))
+    })
 }
 
 #[derive(Debug)]
@@ -204,6 +210,10 @@ impl Target for Declared {
     }
 
     fn only_leaders_write(&self) -> bool {
-        self.client.only_leaders_write()
+        self.client.only_leaders_write() || variants::topology(self.file) == Some(Topology::SinglePrimary)
+    }
+
+    fn overlooks_closes(&self) -> bool {
+        self.client.overlooks_closes()
     }
 }

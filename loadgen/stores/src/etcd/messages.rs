@@ -38,6 +38,9 @@ pub(super) struct StatusResponse {
     /// The alarms of all members, and "etcdserver: no leader".
     #[prost(string, repeated, tag = "8")]
     pub(super) errors: Vec<String>,
+    /// Since etcd 3.6.
+    #[prost(int64, tag = "12")]
+    pub(super) db_size_quota: i64,
 }
 
 impl StatusResponse {

@@ -18,12 +18,13 @@ use hosts::security::client::Security;
 use record::CheckName;
 use serde::Deserialize;
 use storefile::StoreFile;
+use tokio::time::timeout;
 
 use crate::store::dialect::{Dialect, Login};
 use crate::store::http::Http;
 use crate::store::{
-    Answer, Attempt, Inspector, Introduction, Observer, Protocol, QuotaGauge, SAMPLE_TIMEOUT, Settings,
-    StoreInfo, observe_each, settings,
+    Attempt, Contact, GAUGE_TIMEOUT, Inspector, Introduction, Observer, Protocol, QuotaGauge, SAMPLE_TIMEOUT,
+    StoreInfo, Survey, observe_each, settings,
 };
 use crate::wire::{Connection, Options};
 use compactions::Compactions;
@@ -82,30 +83,35 @@ impl Inspector for EtcdInspector {
     }
 
     /// A member reports only its command line.
-    fn settings_in_force<'a>(
-        &self,
-        address: &'a str,
-        security: &'a Security,
-        _: &'a Settings,
-    ) -> Answer<'a, Settings> {
+    fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
         #[derive(Deserialize)]
         struct Started {
             cmdline: Vec<String>,
         }
-        Box::pin(async move {
-            let mut http = Http::secured(address, security.without_token()).await.ok()?;
+        let flags = async move {
+            let mut http = Http::secured(contact.address, contact.security.without_token())
+                .await
+                .ok()?;
             let started: Started = serde_json::from_slice(&http.get("/debug/vars", 0).await.ok()?).ok()?;
-            let mut flags = settings::in_arguments(&started.cmdline);
-            flags.retain(|name, _| name == NO_FSYNC);
-            Some(flags)
+            Some(settings::in_arguments(&started.cmdline))
+        };
+        Box::pin(async move {
+            // HTTP may have a port of its own.
+            let mut settings = timeout(GAUGE_TIMEOUT, flags)
+                .await
+                .ok()
+                .flatten()
+                .unwrap_or_default();
+            settings.retain(|name, _| name == NO_FSYNC);
+            Ok(Survey {
+                settings,
+                ..Survey::default()
+            })
         })
     }
 
-    fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
-        Some(Box::new(quota::MemberGauge::new(
-            address,
-            security.without_token(),
-        )))
+    fn quota_gauge(&self, contact: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(quota::MemberGauge::new(contact)))
     }
 
     fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {

@@ -4,19 +4,16 @@
 //! `--quota-backend-bytes` raises the alarm NOSPACE, and the whole cluster refuses puts until somebody disarms that:
 //! <https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota>.
 
-use std::time::Duration;
-
 use prost::Message;
 use tokio::time::timeout;
 
-use super::messages::{STATUS, StatusResponse};
+use super::messages::StatusResponse;
 use crate::store::connect::failed;
 use crate::store::http::Http;
-use crate::store::{Attempt, QuotaGauge, QuotaUsage};
-use crate::wire::{Connection, Options, Security};
+use crate::store::{Attempt, Contact, GAUGE_TIMEOUT, QuotaGauge, QuotaUsage};
+use crate::target::NodeConnection;
+use crate::wire::Security;
 
-/// Time for a member to respond.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Only etcd 3.6 and later have the quota in their status, but all have it in their metrics.
 const QUOTA_METRIC: &str = "etcd_server_quota_backend_bytes ";
 
@@ -24,46 +21,51 @@ const QUOTA_METRIC: &str = "etcd_server_quota_backend_bytes ";
 pub(super) struct MemberGauge {
     address: String,
     security: Security,
-    grpc: Connection,
-    /// The member's quota, once it has been read.
+    connection: NodeConnection,
+    /// The member's quota, once it has been asked for.
     quota: Option<Option<u64>>,
 }
 
 impl MemberGauge {
-    pub(super) fn new(address: &str, security: &Security) -> MemberGauge {
-        let options = Options {
-            connect_timeout: ANSWER_TIMEOUT,
-            keep_alive: ANSWER_TIMEOUT,
-            waiting_max: 1,
-        };
+    pub(super) fn new(contact: Contact<'_>) -> MemberGauge {
         MemberGauge {
-            address: address.to_owned(),
-            security: security.clone(),
-            grpc: Connection::secured(address, options, security.clone()),
+            address: contact.address.to_owned(),
+            security: contact.security.without_token().clone(),
+            connection: contact.connect(GAUGE_TIMEOUT),
             quota: None,
         }
     }
 
-    async fn read_quota(&self) -> Result<Option<u64>, String> {
+    /// The port for clients may serve no metrics.
+    async fn quota_in_metrics(&self) -> Option<u64> {
         let metrics = async {
-            let mut http = Http::secured(&self.address, &self.security).await?;
-            http.get("/metrics", 0).await
+            Http::secured(&self.address, &self.security)
+                .await?
+                .get("/metrics", 0)
+                .await
         };
-        let metrics = timeout(ANSWER_TIMEOUT, metrics).await.map_err(failed)??;
-        Ok(quota(&String::from_utf8_lossy(&metrics)))
+        quota(&String::from_utf8_lossy(
+            &timeout(GAUGE_TIMEOUT, metrics).await.ok()?.ok()?,
+        ))
     }
 }
 
 impl QuotaGauge for MemberGauge {
     fn read(&mut self) -> Attempt<'_, QuotaUsage> {
         Box::pin(async {
-            let answer = self.grpc.call(STATUS, Some(ANSWER_TIMEOUT), |_| {});
-            let answer = timeout(ANSWER_TIMEOUT, answer).await.map_err(failed)?;
-            let status = StatusResponse::decode(answer.map_err(failed)?.body()).map_err(failed)?;
-            if self.quota.is_none() {
-                self.quota = Some(self.read_quota().await?);
-            }
-            Ok(status.usage(self.quota.flatten()))
+            let status = self
+                .connection
+                .whole_status(GAUGE_TIMEOUT)
+                .await
+                .map_err(failed)?;
+            let status = StatusResponse::decode(&*status).map_err(failed)?;
+            let quota = match self.quota {
+                Some(known) => known,
+                None if status.db_size_quota > 0 => Some(status.db_size_quota.cast_unsigned()),
+                None => self.quota_in_metrics().await,
+            };
+            self.quota = Some(quota);
+            Ok(status.usage(quota))
         })
     }
 }
@@ -93,6 +95,7 @@ impl StatusResponse {
         QuotaUsage {
             size: self.db_size.cast_unsigned(),
             quota,
+            keeps_history: true,
             alarms,
             remedy,
         }

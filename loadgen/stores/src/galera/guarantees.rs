@@ -5,7 +5,8 @@ use std::time::Duration;
 use record::transaction::Isolation;
 
 use super::client::{CAS, SYNC_WAIT};
-use super::{FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION, names};
+use super::{FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION, WSREP_ON, names};
+use crate::call::Reads;
 use crate::store::settings::{duration, has, switch_of};
 use crate::store::{Allows, Crashed, Ending, Guarantees, Manual, Settings, Setup};
 use crate::target::sql::transactions::Level;
@@ -13,6 +14,7 @@ use crate::target::sql::transactions::Level;
 const REFERENCE: &str = "https://mariadb.com/docs/galera-cluster/reference";
 const LIMITATIONS: &str =
     "https://mariadb.com/docs/galera-cluster/reference/mariadb-galera-cluster-known-limitations";
+const REPLICATION: &str = "https://mariadb.com/kb/en/semisynchronous-replication/";
 const LEVELS: &str = "https://mariadb.com/kb/en/set-transaction/";
 const SNAPSHOTS: &str = "https://mariadb.com/kb/en/innodb-system-variables/#innodb_snapshot_isolation";
 const NODES: &str = "https://galeracluster.com/library/documentation/isolation-levels.html";
@@ -30,21 +32,20 @@ pub(crate) const MANUAL: Manual = Manual {
 
 fn of(setup: &Setup<'_>) -> Guarantees {
     let settings = setup.settings;
-    let mut guarantees = Guarantees::new(
-        "replication between the nodes is synchronous, and loses no data",
-        REFERENCE,
+    let has_primary = switch_of(settings, WSREP_ON) == Some(false);
+    let mut guarantees = if has_primary {
+        of_primary(setup)
+    } else {
+        of_galera(settings)
+    };
+    // All transactions run on a primary.
+    promise_isolation(
+        &Setup {
+            nodes: if has_primary { 1 } else { setup.nodes },
+            ..*setup
+        },
+        &mut guarantees,
     );
-    promise_isolation(setup, &mut guarantees);
-    // Without the setting, the clients of this suite wait.
-    let waits = settings.get(SYNC_WAIT).and_then(|given| given.parse::<u8>().ok());
-    if waits.unwrap_or(READS_WAIT) & READS_WAIT == 0 {
-        guarantees.allow(
-            Allows::StaleReads,
-            "a read only waits for the writes of other nodes if `wsrep_sync_wait` says so",
-            "https://mariadb.com/docs/server/ref/mdb/system-variables/wsrep_sync_wait",
-        );
-        guarantees.strongest_read = Some(&[(SYNC_WAIT, "1")]);
-    }
     // `innodb_snapshot_isolation` prevents most lost updates, but MariaDB does not promise that it prevents all.
     if has(settings, CAS, "transaction") {
         guarantees.allow(Allows::LostUpdates, LOSES_UPDATES, LIMITATIONS);
@@ -57,7 +58,11 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     let interval = settings.get(FLUSH_INTERVAL).and_then(|seconds| duration(seconds));
     let allows = Allows::LossInCrash {
         after,
-        of: Crashed::All,
+        of: if has_primary {
+            Crashed::Leader
+        } else {
+            Crashed::All
+        },
         // The thread that syncs may be late.
         age: Some(interval.unwrap_or(Duration::from_secs(1)) + Duration::from_secs(2)),
     };
@@ -66,6 +71,45 @@ fn of(setup: &Setup<'_>) -> Guarantees {
         "with this `innodb_flush_log_at_trx_commit`, commits are only synced once per `innodb_flush_log_at_timeout`",
         "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit",
     );
+    guarantees
+}
+
+fn of_galera(settings: &Settings) -> Guarantees {
+    let mut guarantees = Guarantees::new(
+        "replication between the nodes is synchronous, and loses no data",
+        REFERENCE,
+    );
+    // Without the setting, the clients of this suite wait.
+    let waits = settings.get(SYNC_WAIT).and_then(|given| given.parse::<u8>().ok());
+    if waits.unwrap_or(READS_WAIT) & READS_WAIT == 0 {
+        guarantees.allow(
+            Allows::StaleReads,
+            "a read only waits for the writes of other nodes if `wsrep_sync_wait` says so",
+            "https://mariadb.com/docs/server/ref/mdb/system-variables/wsrep_sync_wait",
+        );
+        guarantees.strongest_read = Some(&[(SYNC_WAIT, "1")]);
+    }
+    guarantees
+}
+
+/// Semisynchronous replication promises no more: after a timeout, the primary goes on without its replicas.
+fn of_primary(setup: &Setup<'_>) -> Guarantees {
+    let mut guarantees = Guarantees::new(
+        "a commit is in the log of the primary, and only a failover may lose it",
+        REPLICATION,
+    );
+    let text = "a replica may lag behind its primary, so a failover may lose committed transactions";
+    guarantees.allow(Allows::LossInFailover, text, REPLICATION);
+    let text = "a former primary goes on serving until somebody sets `read_only` there";
+    guarantees.allow(Allows::StaleReadsInFailover, text, REPLICATION);
+    if setup.reads == Reads::Serializable {
+        guarantees.allow(
+            Allows::StaleReads,
+            "a replica may answer with old data",
+            REPLICATION,
+        );
+        guarantees.strongest_read = Some(&[]);
+    }
     guarantees
 }
 

@@ -9,6 +9,7 @@ pub mod client;
 mod guarantees;
 mod names;
 mod observe;
+mod survey;
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -20,7 +21,8 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, StoreInfo, as_client, observe_each,
+    Answer, Attempt, Contact, Inspector, Observer, Protocol, StartedCluster, StoreInfo, Survey, as_client,
+    observe_each,
 };
 use crate::target::sql::DATABASE;
 use client::connection::Connection;
@@ -33,6 +35,9 @@ const FLUSH: &str = "innodb_flush_log_at_trx_commit";
 const FLUSH_INTERVAL: &str = "innodb_flush_log_at_timeout";
 /// The setting with which a transaction fails if a row has changed since it was read.
 const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
+
+/// The setting that is `OFF` on a server that is no node of Galera.
+const WSREP_ON: &str = "wsrep_on";
 
 /// Galera's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
@@ -116,31 +121,8 @@ impl Inspector for GaleraInspector {
         })
     }
 
-    fn settings_in_force<'a>(
-        &self,
-        address: &'a str,
-        security: &'a Security,
-        login: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(async move {
-            let mut connection = Connection::open_as(address, &as_client(security), login)
-                .await
-                .ok()?;
-            let mut settings = Settings::new();
-            for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
-                let query = format!(
-                    "SELECT (SELECT variable_value FROM information_schema.global_variables WHERE variable_name = '{name}')"
-                );
-                settings.extend(
-                    connection
-                        .ask(&query)
-                        .await
-                        .ok()?
-                        .map(|value| (name.to_owned(), value)),
-                );
-            }
-            Some(settings)
-        })
+    fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(survey::ask(contact))
     }
 
     fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {

@@ -23,9 +23,10 @@ use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Attempt, Inspector, Introduction, Observer, Protocol, Settings, StartedCluster, StoreInfo,
-    observe_each,
+    Answer, Attempt, Contact, Inspector, Introduction, Observer, Protocol, QuotaGauge, StartedCluster,
+    StoreInfo, Survey, observe_each,
 };
+use client::account;
 use client::connection::Connection;
 pub(crate) use guarantees::MANUAL;
 use observe::ServerObserver;
@@ -65,24 +66,34 @@ impl Inspector for NatsInspector {
         Box::pin(status::is_settled(cluster.plan, limit))
     }
 
-    /// Servers before version 2.10 neither have nor report `sync_interval`.
-    fn settings_in_force<'a>(
-        &self,
-        address: &'a str,
-        _: &'a Security,
-        _: &'a Settings,
-    ) -> Answer<'a, Settings> {
+    fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
         Box::pin(async move {
-            let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)
-                .await?
-                .config;
-            let interval = if config.sync_always {
-                ALWAYS.to_owned()
-            } else {
-                humantime::format_duration(Duration::from_nanos(config.sync_interval?)).to_string()
-            };
-            Some(Settings::from([(SYNC_INTERVAL.to_owned(), interval)]))
+            if contact.at_url {
+                return Ok(Survey {
+                    harm: account::harm(contact).await?,
+                    ..Survey::default()
+                });
+            }
+            let status = Status::ask(&mut Http::open(&page_address(contact.address)).await?).await;
+            let config = status.ok_or("its monitoring page shows no status")?.config;
+            // Servers before version 2.10 neither have nor report `sync_interval`.
+            let interval = config
+                .sync_interval
+                .map(|nanos| humantime::format_duration(Duration::from_nanos(nanos)).to_string());
+            let interval = config.sync_always.then(|| ALWAYS.to_owned()).or(interval);
+            let settings = interval
+                .map(|interval| (SYNC_INTERVAL.to_owned(), interval))
+                .into_iter()
+                .collect();
+            Ok(Survey {
+                settings,
+                ..Survey::default()
+            })
         })
+    }
+
+    fn quota_gauge(&self, contact: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(account::Account::at(contact)))
     }
 
     fn introduction<'a>(&self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {

@@ -17,7 +17,7 @@ use storefile::StoreFile;
 
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::{
-    Answer, Attempt, Inspector, Introduction, Observer, Protocol, Settings, StartedCluster, as_client,
+    Answer, Attempt, Contact, Inspector, Introduction, Observer, Protocol, StartedCluster, Survey,
     observe_each,
 };
 use crate::target::sql::DATABASE;
@@ -127,17 +127,8 @@ impl Inspector for PatroniInspector {
         Box::pin(observe::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(
-        &self,
-        address: &'a str,
-        security: &'a Security,
-        login: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(async move {
-            client::connection::settings(address, &as_client(security), login, &guarantees::DURABILITY)
-                .await
-                .ok()
-        })
+    fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(client::survey::ask(contact, &guarantees::DURABILITY))
     }
 
     fn introduction<'a>(&self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {

@@ -7,6 +7,7 @@ pub mod client;
 mod guarantees;
 mod observe;
 mod sentinel;
+mod survey;
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -19,7 +20,8 @@ use crate::store::dialect::{Dialect, Login, Rule};
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, as_client, observe_each,
+    Answer, Attempt, Contact, GAUGE_TIMEOUT, Inspector, Observer, Protocol, QuotaGauge, StartedCluster,
+    Survey, as_client, observe_each,
 };
 use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
@@ -79,25 +81,12 @@ impl Inspector for RedisInspector {
         Box::pin(sentinel::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(
-        &self,
-        address: &'a str,
-        security: &'a Security,
-        _: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(async move {
-            let mut connection = Connection::open(address, &as_client(security)).await.ok()?;
-            let mut settings = Settings::new();
-            for name in guarantees::PERSISTENCE {
-                settings.extend(
-                    connection
-                        .ask(&["CONFIG", "GET", name], sentinel::fields)
-                        .await
-                        .ok()?,
-                );
-            }
-            Some(settings)
-        })
+    fn survey<'a>(&self, contact: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(survey::ask(contact))
+    }
+
+    fn quota_gauge(&self, contact: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(survey::MemoryGauge(contact.connect(GAUGE_TIMEOUT))))
     }
 
     fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {

@@ -26,11 +26,15 @@ pub fn observe_by_client(
     security: &Security,
 ) -> Vec<Box<dyn Observer>> {
     let terms = Terms::default();
+    let mut security = with_token(security, &|token| client.credential(token));
+    // A status never waits for other sessions, and only a new connection shows that an address has moved.
+    let abandoned = security.abandoned.take();
     observe_each(nodes, |_, address| ClientObserver {
         kind: Arc::clone(kind),
         client: Arc::clone(client),
         address: address.to_owned(),
-        security: with_token(security, &|token| client.credential(token)),
+        security: security.clone(),
+        abandoned: abandoned.clone(),
         connection: None,
         terms: terms.clone(),
     })
@@ -41,6 +45,7 @@ struct ClientObserver {
     client: Arc<dyn Target>,
     address: String,
     security: wire::Security,
+    abandoned: Option<hosts::sockets::Abandoned>,
     /// With the time at which it was opened.
     connection: Option<(NodeConnection, Instant)>,
     terms: Terms,
@@ -71,6 +76,9 @@ impl Observer for ClientObserver {
 impl ClientObserver {
     fn read(&mut self, status: &[u8]) -> Option<NodeSample> {
         let NodeStatus { node, mut leader, .. } = self.client.probed(status).ok()?;
+        if let Some(abandoned) = &self.abandoned {
+            abandoned.leads_to(&self.address, &node);
+        }
         let shards = self
             .client
             .sharding()

@@ -93,6 +93,10 @@ impl<C: Codec> DirectConnection<C> {
         Ok(DirectConnection { codec, transport })
     }
 
+    pub(crate) fn codec(&self) -> &C {
+        &self.codec
+    }
+
     /// Sends the request that `write` appends, and returns its result.
     pub(crate) async fn ask(
         &mut self,

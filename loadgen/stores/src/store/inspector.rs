@@ -7,7 +7,8 @@ use hosts::security::client::Security;
 use storefile::StoreFile;
 
 use super::{
-    Answer, Attempt, Guarantees, Introduction, Observer, Protocol, QuotaGauge, Settings, Setup, StoreInfo,
+    Answer, Attempt, Contact, Guarantees, Introduction, Observer, Protocol, QuotaGauge, Settings, Setup,
+    StoreInfo, Survey,
 };
 use crate::target::{NodeSpec, Plan};
 
@@ -34,20 +35,15 @@ pub(crate) trait Inspector: fmt::Debug + Sync {
         Box::pin(std::future::ready(Some(())))
     }
 
-    fn settings_in_force<'a>(
-        &self,
-        _address: &'a str,
-        _: &'a Security,
-        _: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(std::future::ready(None))
+    fn survey<'a>(&self, _: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(std::future::ready(Ok(Survey::default())))
     }
 
     fn introduction<'a>(&self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
+    fn quota_gauge(&self, _: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
         None
     }
 

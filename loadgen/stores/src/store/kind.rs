@@ -12,7 +12,9 @@ use record::NodeSample;
 use storefile::StoreFile;
 
 use super::settings::yaml_switch;
-use super::{Capability, Guarantees, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError};
+use super::{
+    Capability, Contact, Guarantees, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError, Survey,
+};
 use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Startup, Target};
 
 /// What is known of a store before anything is started.
@@ -44,7 +46,7 @@ pub struct StoreInfo {
     pub advertises: bool,
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
     pub needs_this_machine: Option<&'static str>,
-    /// Whether the store's nodes have a [`StoreKind::quota_gauge`].
+    /// Whether the store keeps the history of deleted keys, up to a [quota](StoreKind::quota_gauge).
     pub has_quota: bool,
     /// Whether one of the store's nodes leads the others.
     pub has_leader: bool,
@@ -132,16 +134,9 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         Box::pin(async move { launch(&*self.target()).is_settled(plan, limit).await })
     }
 
-    /// The settings that decide the guarantees, as far as the node with this address for clients reports them.
-    ///
-    /// The settings of the client may name a user and a database.
-    fn settings_in_force<'a>(
-        &'a self,
-        _address: &'a str,
-        _: &'a Security,
-        _client: &'a Settings,
-    ) -> Answer<'a, Settings> {
-        Box::pin(std::future::ready(None))
+    /// Asks a node about itself, and changes nothing there. Fails only if it takes no connection.
+    fn survey<'a>(&'a self, _: Contact<'a>) -> Attempt<'a, Survey> {
+        Box::pin(std::future::ready(Ok(Survey::default())))
     }
 
     /// The command that starts node number `node` of `plan`. The plan contains the addresses that this node should use.
@@ -217,7 +212,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     }
 
     /// A gauge for the quota of an external node, if the store has one.
-    fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
+    fn quota_gauge(&self, _: Contact<'_>) -> Option<Box<dyn QuotaGauge>> {
         None
     }
 

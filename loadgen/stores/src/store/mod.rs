@@ -16,6 +16,7 @@ mod placeholder;
 pub(crate) mod probe;
 mod quota;
 pub mod settings;
+mod survey;
 pub(crate) mod terms;
 mod tls;
 
@@ -40,8 +41,10 @@ pub use kind::{
 pub use operators::{Operators, Order};
 pub use placeholder::Placeholder;
 pub use probe::{Ping, ProbeConnection, Protocol, channel};
+pub(crate) use quota::GAUGE_TIMEOUT;
 pub use quota::{QuotaGauge, QuotaUsage};
 pub use settings::Settings;
+pub use survey::{Contact, Survey, Topology};
 pub use tls::ShownCertificate;
 
 /// The setting of a client that leaves no trace of a deleted key, if it usually does.

@@ -1,6 +1,11 @@
-//! The quota of a store that refuses writes once its database is too large, and that deleting keys does not shrink.
+//! The quota of a store that refuses writes, or evicts keys, once its database is too large.
+
+use std::time::Duration;
 
 use super::Attempt;
+
+/// Time for a node to report its usage.
+pub(crate) const GAUGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads how much of its quota one node uses.
 pub trait QuotaGauge: Send {
@@ -9,12 +14,14 @@ pub trait QuotaGauge: Send {
 }
 
 /// What a node reports about its quota.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuotaUsage {
     /// The size of the node's database, in bytes.
     pub size: u64,
     /// The quota in bytes; `None` if the node has none, or does not report it.
     pub quota: Option<u64>,
+    /// Whether deleting keys frees nothing.
+    pub keeps_history: bool,
     /// The alarms with which the cluster refuses writes, in its own words.
     pub alarms: Vec<String>,
     /// How an operator frees space, and disarms these alarms.

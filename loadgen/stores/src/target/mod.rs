@@ -250,6 +250,11 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
         false
     }
 
+    /// Whether a server goes on counting a connection that was closed, until the request on it has ended.
+    fn overlooks_closes(&self) -> bool {
+        false
+    }
+
     /// Whether the target runs inside this process, without connections: [`Target::answer`] is then called with an
     /// empty body.
     fn is_in_process(&self) -> bool {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use hosts::security::wire::ALPN_HTTP2;
+use hosts::sockets::Abandoned;
 use rustls::ClientConnection;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
@@ -26,6 +27,19 @@ const RECEIVE_BYTES: usize = 16 << 10;
 pub(crate) struct Socket {
     stream: TcpStream,
     tls: Option<Tls>,
+    /// Where the socket goes if it is dropped while it `is_awaiting`, with its address.
+    abandoned: Option<(Abandoned, String)>,
+    /// Whether nothing was read since the last write.
+    is_awaiting: bool,
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        if let Some((abandoned, address)) = self.abandoned.as_ref().filter(|_| self.is_awaiting) {
+            // If this fails, the socket is closed like any other.
+            let _ = abandoned.keep(address, &self.stream);
+        }
+    }
 }
 
 struct Tls {
@@ -78,10 +92,19 @@ impl Socket {
         security: &Security,
         preamble: &mut impl Preamble,
     ) -> io::Result<Socket> {
+        let abandoned = security.abandoned.clone();
+        abandoned
+            .iter()
+            .try_for_each(|abandoned| abandoned.admit(address))?;
         let stream = TcpStream::connect(address).await?;
         // Only an optimization, so an error is ignored.
         let _ = stream.set_nodelay(true);
-        let mut socket = Socket { stream, tls: None };
+        let mut socket = Socket {
+            stream,
+            tls: None,
+            abandoned: abandoned.map(|abandoned| (abandoned, address.to_owned())),
+            is_awaiting: false,
+        };
         if let Some(config) = &security.tls {
             ask_for_tls(preamble, &mut socket.stream).await?;
             let name = security.server_name(address)?;
@@ -125,6 +148,7 @@ impl Socket {
         let Socket {
             stream,
             tls: Some(tls),
+            ..
         } = self
         else {
             return Ok(());
@@ -173,6 +197,7 @@ impl Socket {
 
     /// Writes as many bytes as possible.
     pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.is_awaiting = true;
         let Some(tls) = &mut self.tls else {
             return self.stream.try_write(bytes);
         };
@@ -225,6 +250,7 @@ impl Socket {
             },
         };
         if let Poll::Ready(read) = read {
+            self.is_awaiting = false;
             return Poll::Ready(read.map(Some));
         }
         if blocked && let Poll::Ready(ready) = self.stream.poll_write_ready(context) {

@@ -89,6 +89,7 @@ pub(super) fn node_client(
     reads: Reads,
 ) -> Result<Client, Failure> {
     let options = ClientOptions {
+        connections: service.connections.min(1),
         retries: Some(0),
         names: vec![node.id.clone()],
         dial_hints: false,

@@ -7,10 +7,7 @@ use loadgen::Client;
 use record::OutcomeKind;
 use tokio::time::{Instant, sleep};
 
-use super::{
-    Failure, Keys, ProbeWrite, Reads, Run, SETTLE_TIMEOUT, attempt_timeout, capacity, connect, probe_value,
-    wait_for_interrupt,
-};
+use super::{Failure, ProbeWrite, Run, SETTLE_TIMEOUT, attempt_timeout, capacity, probe_value};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
 use crate::testbed::{Processes, Service};
@@ -21,8 +18,6 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(4);
 /// After writes have failed for this long, the store is tried with a longer timeout.
 const STAGE: Duration = Duration::from_secs(6);
-/// The time for the write that an external cluster has to accept before the run.
-const TRIAL_TIMEOUT: Duration = Duration::from_secs(10);
 const _: () = assert!(STAGE.as_secs() > REFUSAL_TIMEOUT.as_secs());
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. Fails at once if a node ends, or has ignored a setting.
@@ -66,30 +61,6 @@ pub(super) async fn wait(
             [why].into_iter().chain(logged).collect::<Vec<_>>().join("\n"),
         )
     })
-}
-
-/// Tries a write in an external cluster, before anything is changed there.
-pub(in crate::runner) async fn try_one_write(
-    run: &Run<'_>,
-    service: &Service,
-    keys: &Keys,
-) -> Result<(), Failure> {
-    let client = connect(run.scenario, service, Reads::Linearizable)?;
-    client
-        .target()
-        .start_client(run.scenario.workload.timeout.0)
-        .await
-        .map_err(Failure::ClientProgram)?;
-    let advice = if run.scenario.is_drill() {
-        "check that the URL includes the leader, and that its user may write keys that begin with `whitewater`"
-    } else {
-        "if it needs TLS or a login, add `tls` or `token_file` to the file given with --on"
-    };
-    let mut interrupt = run.interrupt.clone();
-    tokio::select! {
-    written = write(run, &client, keys.probe(), TRIAL_TIMEOUT) => written.map_err(|why| Failure::NotServing(why, advice)),
-    () = wait_for_interrupt(&mut interrupt) => Err(Failure::Interrupted),
-    }
 }
 
 /// Like [`write()`], but an answer after the timeout counts too. Returns the latency of such a store.

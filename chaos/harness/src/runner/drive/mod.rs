@@ -35,7 +35,6 @@ use tokio::time::Instant;
 pub(crate) use self::crash_states::outcome_of_kept_state;
 pub(super) use self::failover::check_measurable;
 pub(crate) use self::failover::{FAILOVERS, SLOW_FAILOVER};
-pub(super) use self::first_write::try_one_write;
 use self::probe_writes::{ProbeWrite, attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -384,6 +383,7 @@ fn connect_with(
 
 fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> ClientOptions {
     ClientOptions {
+        connections: service.connections,
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
         dial_hints: scenario.has_fault(|effects| effects.adds_member),

@@ -13,7 +13,7 @@ use crate::testbed::Processes;
 /// # Errors
 /// If the store has another value than the scenario.
 pub(super) async fn in_force(run: &Run<'_>, testbed: &Processes) -> Result<Settings, Failure> {
-    let told = testbed.settings_in_force().await.unwrap_or_default();
+    let told = testbed.cluster().settings_in_force().await;
     for (name, given) in run.scenario.given_settings(&[]) {
         if let Some(in_force) = told.get(&name).filter(|in_force| !is_same(in_force, &given)) {
             let (given, in_force) = (mask_setting(&name, &given), mask_setting(&name, in_force));

@@ -10,9 +10,7 @@ use super::{HostMonitor, Processes, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterConfig, OnPrepared, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
-use crate::store::Access;
-use crate::store::QuotaGauge;
-use crate::store::Settings;
+use crate::store::Surveyed;
 use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};
 
 /// The methods are in the order in which a run calls them.
@@ -44,10 +42,10 @@ impl Processes {
     /// A testbed for the cluster at a URL.
     pub(crate) fn at_url(
         spec: &ClusterConfig,
-        access: Access,
+        surveyed: &Surveyed,
         interrupt: watch::Receiver<bool>,
     ) -> Result<Processes> {
-        Ok(Processes::new(Cluster::at_url(spec, access)?, interrupt))
+        Ok(Processes::new(Cluster::at_url(spec, surveyed)?, interrupt))
     }
 
     /// The cluster, with its nodes and links.
@@ -77,6 +75,7 @@ impl Processes {
             own_names: self.cluster.names().clone(),
             target: self.cluster.target(),
             security: self.cluster.security().clone(),
+            connections: self.cluster.connections(),
             serves_anywhere: self.cluster.serves_anywhere(),
             unsupported_checks: self
                 .cluster
@@ -85,11 +84,6 @@ impl Processes {
                 .map(|&(check, reason)| (check.to_owned(), reason.to_owned()))
                 .collect(),
         }
-    }
-
-    /// If the cluster is external and has a quota: a gauge for each node, with its name and host.
-    pub(crate) fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
-        self.cluster.quota_gauges()
     }
 
     /// Redirects the connections between the nodes of an external cluster through the proxies. Until then, nothing has been done to them.
@@ -105,11 +99,6 @@ impl Processes {
     /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`.
     pub(crate) async fn wait_until_settled(&self, limit: Duration) -> bool {
         self.cluster.wait_until_settled(limit).await
-    }
-
-    /// The settings that decide what the store guarantees, as far as a node tells them.
-    pub(crate) async fn settings_in_force(&self) -> Option<Settings> {
-        self.cluster.settings_in_force().await
     }
 
     /// The callback that suspends all nodes at the first safety violation.

@@ -12,6 +12,7 @@ use stores::target::{Acquisition, LockClient, LockError, LockOptions};
 use tokio::time::{sleep, timeout};
 
 use super::{LockOperation, LockOutcome, Locks, Verb};
+use crate::workloads::Rehearsal;
 use crate::workloads::clients::{Launch, Log};
 use crate::workloads::roaming::Roaming;
 
@@ -50,6 +51,39 @@ pub(super) fn start(locks: &Locks, mut launch: Launch<'_, LockOperation>) {
         };
         launch.spawn(client.compete(locks.clone(), launch.rng(number)));
     }
+}
+
+/// Acquires, renews and releases a lock.
+pub(super) async fn rehearse(locks: &Locks, rehearsal: Rehearsal<'_>) -> Result<(), String> {
+    let Rehearsal { plan, service, keys } = rehearsal;
+    let options = &LockOptions {
+        ttl: locks.ttl(plan),
+        timeout: plan.timeout,
+        security: service.client_security(),
+    };
+    let attempt = |endpoint: String| async move {
+        let client = service
+            .target
+            .locks(&endpoint, options)
+            .expect("a store file with `locks` has a client for them");
+        // An earlier attempt may still hold its lock.
+        let (name, owner) = (
+            &keys.name(format!("lock-trial-{:08x}", hosts::random() as u32)),
+            "trial",
+        );
+        let requests = async {
+            client.acquire(name, owner).await?;
+            if locks.renew(plan) > 0 {
+                client.renew(name, owner).await?;
+            }
+            client.release(name, owner).await.map(drop)
+        };
+        let result = timeout(3 * options.timeout, requests)
+            .await
+            .map_err(|_| "no answer before the deadline")?;
+        result.map_err(|(LockError::Failed(error) | LockError::Unknown(error))| error)
+    };
+    rehearsal.at_any_node(attempt).await
 }
 
 /// Chooses a fixed share of some grants, beginning with the first. By chance, a short run might have none.

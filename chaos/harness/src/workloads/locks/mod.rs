@@ -16,12 +16,14 @@ use serde_json::{Value, json};
 use storefile::model::Locks as Declared;
 
 pub(crate) use self::history::{LockOperation, LockOutcome, Verb};
+use super::Rehearsal;
 use super::checks::Found;
 use super::clients::Launch;
 use super::plan::lint_count;
 use super::workload::{Info, Workload};
 use super::{Plan, Rules};
 use crate::syntax::{Problem, Share, Span, Spanned};
+use stores::target::BoxFuture;
 
 /// The share of the grants that are renewed by default, in a store that can.
 const RENEW: Share = Share(10);
@@ -171,6 +173,10 @@ impl Workload for Locks {
 
     fn load(&self) -> (u32, f64) {
         (self.clients.value, f64::from(self.clients.value) * CLIENT_RATE)
+    }
+
+    fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(clients::rehearse(self, rehearsal))
     }
 
     fn start(&self, launch: Launch<'_, LockOperation>) {

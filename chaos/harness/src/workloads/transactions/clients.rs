@@ -17,6 +17,7 @@ use super::generator::{Generator, final_append};
 use super::{Transaction, Transactions, may_read_old_snapshots};
 use crate::monitor::Monitor;
 use crate::syntax::At;
+use crate::workloads::Rehearsal;
 use crate::workloads::clients::{Launch, Log};
 use crate::workloads::roaming::Roaming;
 
@@ -63,6 +64,45 @@ pub(super) fn start(workload: &Transactions, mut launch: Launch<'_, Transaction>
     let (reader, steps_max) = (client(clients), workload.steps.value as usize);
     let appends = may_read_old_snapshots(start.guarantees);
     launch.finally(move |limit| Box::pin(reader.read_back(limit, steps_max, appends)));
+}
+
+/// Deletes lists, and then appends to them and reads them in one transaction.
+pub(super) async fn rehearse(workload: &Transactions, rehearsal: Rehearsal<'_>) -> Result<(), String> {
+    let Rehearsal { plan, service, keys } = rehearsal;
+    let options = &TransactionOptions {
+        timeout: plan.timeout,
+        security: service.client_security(),
+    };
+    let lists =
+        Vec::from_iter((0..workload.keys.value.min(4)).map(|list| keys.name(format!("t-trial-{list}"))));
+    let steps = &Vec::from_iter(lists.iter().flat_map(|key| {
+        [
+            Step::Append {
+                key: key.clone(),
+                element: "1".to_owned(),
+            },
+            Step::Read {
+                key: key.clone(),
+                list: None,
+            },
+        ]
+    }));
+    let attempt = |endpoint: String| async move {
+        let mut client = service
+            .target
+            .transactions(&endpoint, options)
+            .expect("the store has been admitted with transactions");
+        let result = client.execute(steps, options.timeout).await;
+        result.map(drop).map_err(
+            |(TransactionError::Conflict(error)
+             | TransactionError::Failed(error)
+             | TransactionError::Unknown(error))| error,
+        )
+    };
+    if !super::delete_lists(service, &lists).await {
+        return Err("their lists could not be deleted".to_owned());
+    }
+    rehearsal.at_any_node(attempt).await
 }
 
 struct Client {

@@ -20,6 +20,7 @@ use stores::store::Guarantees;
 pub(crate) use self::cleanup::delete_lists;
 pub(crate) use self::history::Transaction;
 use self::history::events;
+use super::Rehearsal;
 use super::checks::Found;
 use super::clients::Launch;
 use super::plan::lint_count;
@@ -27,6 +28,7 @@ use super::workload::{Info, Workload};
 use super::{Plan, Rules};
 use crate::store::Capability;
 use crate::syntax::{At, Problem, Rate, Spanned};
+use stores::target::BoxFuture;
 
 const RATE_MAX: f64 = 10_000.0;
 
@@ -130,6 +132,10 @@ impl Workload for Transactions {
             self.clients.value,
             self.rate.0 * f64::from(1 + self.steps.value) / 2.0,
         )
+    }
+
+    fn rehearse<'a>(&'a self, rehearsal: Rehearsal<'a>) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(clients::rehearse(self, rehearsal))
     }
 
     fn start(&self, launch: Launch<'_, Transaction>) {

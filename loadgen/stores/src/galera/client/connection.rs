@@ -29,7 +29,10 @@ impl Connection {
 
     /// Runs a statement, and returns the first column of its row; `None` for NULL. It is an error if a query has no row.
     pub(crate) async fn ask(&mut self, statement: &str) -> Result<Option<String>, String> {
-        let body = self.0.ask(|session, out| session.query(statement, out)).await?;
+        let body = self
+            .0
+            .ask(|session, out| session.query(statement, false, out))
+            .await?;
         Ok(sql::value(&body))
     }
 }

@@ -3,7 +3,7 @@
 use super::session::Session;
 use super::{Galera, deadlock, default_login, statement};
 use crate::target::sql::Login;
-use crate::target::sql::transactions::{Dialect, LISTS};
+use crate::target::sql::transactions::{Dialect, LISTS, ROLLBACK};
 
 impl Galera {
     fn login_with(&self, credential: Option<&str>) -> Login {
@@ -23,7 +23,7 @@ impl Dialect for Galera {
     }
 
     fn send(session: &mut Session, sql: &str, out: &mut Vec<u8>) {
-        session.query(sql, out);
+        session.query(sql, sql != ROLLBACK, out);
     }
 
     fn prepare(&self) -> Option<String> {

@@ -7,7 +7,8 @@
 //! * A compare-and-swap is one `UPDATE` with a condition. With `?cas=transaction`, it is a transaction in which the client reads,
 //!   compares and writes (`transaction.rs`), as applications do. Whether that loses updates depends on the isolation of the server.
 //! * `isolation` is the level of the transactions of `chaos` (`lists.rs`).
-//! * MariaDB without Galera and MySQL work as well. A server with `read_only` then counts as a replica: its reads are not linearizable.
+//! * MariaDB without Galera and MySQL work as well. A server with `read_only` then counts as a replica: it gets no write, and its reads are
+//!   not linearizable. One without it is the leader.
 //! * There is no index and no term: they are 0 and absent.
 //!
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
@@ -135,6 +136,10 @@ impl Target for Galera {
         )))
     }
 
+    fn overlooks_closes(&self) -> bool {
+        true
+    }
+
     fn asks_for_tls(&self) -> bool {
         true
     }
@@ -175,7 +180,7 @@ impl Target for Galera {
         let text = sql::status(body)?;
         let mut lines = text.lines();
         let mut line = || lines.next().unwrap_or_default();
-        let (address, version, name) = (line(), line(), line());
+        let (address, version, name, is_primary) = (line(), line(), line(), line() == "1");
         let product = if version.contains("MariaDB") {
             "MariaDB"
         } else {
@@ -184,7 +189,7 @@ impl Target for Galera {
         let version = version.split('-').next().unwrap_or_default();
         Ok(NodeStatus {
             node: if name.is_empty() { address } else { name }.to_owned(),
-            leader: String::new(),
+            leader: if is_primary { address } else { "" }.to_owned(),
             software: format!("{product} {version}"),
         })
     }
@@ -233,6 +238,8 @@ mod tests {
         assert_eq!((&*named.node, &*named.leader), ("n1", ""));
         assert_eq!(named.software, "MariaDB 10.11.19");
         assert_eq!(probed("host:3306\n10.11.19\n").node, "host:3306");
+        let primary = probed("host:3306\n10.11.19\n\n1");
+        assert_eq!((&*primary.node, &*primary.leader), ("host:3306", "host:3306"));
     }
 
     #[test]

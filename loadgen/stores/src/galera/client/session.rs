@@ -10,6 +10,8 @@ use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The code of the error for a key that exists already.
 const DUPLICATE: &str = "1062";
+/// The code with which `read_only` stops a statement.
+const READ_ONLY: &str = "1290";
 /// The code of the error for a variable that the server does not have.
 const UNKNOWN_VARIABLE: &str = "1193";
 
@@ -27,6 +29,10 @@ pub(crate) struct Session {
     has_wsrep: bool,
     /// Whether the next result belongs to `CREATE DATABASE`, which precedes [`Step::CreateTable`].
     creates_database: bool,
+    /// Whether the server has to say that it is no replica before each write.
+    asks_before_writes: bool,
+    /// The statement that waits for that answer.
+    held_back: Option<String>,
     stage: Stage,
     running: Option<Exchange>,
     /// The transaction that executes the current step of `running`, if one statement does not.
@@ -65,6 +71,8 @@ impl Session {
             prepares: true,
             has_wsrep: true,
             creates_database: false,
+            asks_before_writes: true,
+            held_back: None,
             stage: Stage::Greeting,
             running: None,
             transaction: None,
@@ -82,9 +90,19 @@ impl Session {
     }
 
     /// Sends any statement. Its result is handled like a status request's: nothing follows it, not even if the table is missing.
-    pub(super) fn query(&mut self, sql: &str, out: &mut Vec<u8>) {
-        packet::query(sql, out);
+    pub(super) fn query(&mut self, sql: &str, may_write: bool, out: &mut Vec<u8>) {
+        self.send(sql, may_write, out);
         (self.running, self.transaction) = (Some(Exchange::new(0, Request::Status)), None);
+    }
+
+    /// Sends a statement. One that may write never reaches a replica.
+    fn send(&mut self, sql: &str, may_write: bool, out: &mut Vec<u8>) {
+        if may_write && self.asks_before_writes {
+            self.held_back = Some(sql.to_owned());
+            packet::query(&statement::may_write(self.has_wsrep), out);
+        } else {
+            packet::query(sql, out);
+        }
     }
 
     /// Reads a packet before the first request.
@@ -171,9 +189,24 @@ impl Session {
     fn proceed(
         &mut self,
         mut exchange: Exchange,
-        result: Result<Returned, Report>,
+        mut result: Result<Returned, Report>,
         out: &mut Vec<u8>,
     ) -> Result<Received, CodecError> {
+        if let Some(sql) = self.held_back.take() {
+            let is = |answer: &[u8]| matches!(&result, Ok(Returned::Value(Some(value))) if value == answer);
+            // After an error, the statement itself shows whether the server is in trouble, or only lacks a table of the question.
+            if !is(statement::REPLICA) {
+                self.asks_before_writes = !is(statement::SAFE);
+                packet::query(&sql, out);
+                self.running = Some(exchange);
+                return Ok(Received::Nothing);
+            }
+            (self.transaction, self.creates_database) = (None, false);
+            result = Err(Report::error(
+                READ_ONLY,
+                "the server has `read_only`, so it is a replica",
+            ));
+        }
         let unconfirmed = self.deadlock.take();
         let may_confirm = unconfirmed.is_none() && self.has_wsrep;
         let result = match unconfirmed {
@@ -223,11 +256,16 @@ impl Session {
             None
         };
         self.creates_database = exchange.step == Step::CreateTable;
-        match self.transaction {
-            Some(_) => packet::query(Transaction::BEGIN, out),
-            None if self.creates_database => packet::query(&statement::create_database(database), out),
-            None => packet::query(&self.sql(&exchange), out),
-        }
+        let sql = match self.transaction {
+            Some(_) => Transaction::BEGIN.to_owned(),
+            None if self.creates_database => statement::create_database(database),
+            None => self.sql(&exchange),
+        };
+        self.send(
+            &sql,
+            self.creates_database || (exchange.commits && exchange.step == Step::Operation),
+            out,
+        );
         self.running = Some(exchange);
     }
 
@@ -356,8 +394,17 @@ mod tests {
         }
     }
 
-    /// A connection that has sent this request.
+    /// A connection to a node of Galera that has sent this request.
     fn sent(request: &Request) -> Session {
+        let mut session = Session {
+            asks_before_writes: false,
+            ..open()
+        };
+        session.request(0, request, &mut Vec::new());
+        session
+    }
+
+    fn open() -> Session {
         let mut session = Session::new(login(), OPTIONS);
         let greeting = [&b"\x0a10.11\0"[..], &[1; 60]].concat();
         let (_, out) = receive(&mut session, &[&greeting, OK, OK]);
@@ -365,8 +412,41 @@ mod tests {
             out.contains("me\0") && out.contains("wsrep_sync_wait = 1"),
             "{out}"
         );
-        session.request(0, request, &mut Vec::new());
         session
+    }
+
+    #[test]
+    fn a_replica_gets_no_write_whatever_the_user_may_do() {
+        let mut session = open();
+        for (asks, answer, writes) in [
+            (true, "replica", false),
+            (true, "exempt", true),
+            (true, "replica", false),
+            (true, "safe", true),
+            (false, "", true),
+        ] {
+            let mut out = Vec::new();
+            session.request(0, &delete(), &mut out);
+            let mut sent = String::from_utf8_lossy(&out).into_owned();
+            assert_eq!(
+                (sent.contains("@@read_only"), sent.contains("DELETE")),
+                (asks, !asks),
+                "{sent}"
+            );
+            if asks {
+                let row = [&[answer.len() as u8], answer.as_bytes()].concat();
+                let result;
+                (result, sent) = receive(&mut session, &[b"\x01", b"\x03def", END, &row, END]);
+                assert_eq!(
+                    result.is_some_and(|result| result.unwrap_err().starts_with("ERROR 1290")),
+                    !writes
+                );
+            }
+            assert_eq!(sent.contains("DELETE"), writes, "{answer}");
+            if writes {
+                assert_eq!(receive(&mut session, &[OK]).0, Some(Ok(b"+".to_vec())));
+            }
+        }
     }
 
     fn delete() -> Request {
@@ -454,7 +534,7 @@ mod tests {
         let mut session = Session::for_queries(login());
         let greeting = [&b"\x0a10.11\0"[..], &[1; 60]].concat();
         assert!(!receive(&mut session, &[&greeting, OK]).1.contains("SET"));
-        session.query("SELECT v FROM test.whitewater", &mut Vec::new());
+        session.query("SELECT v FROM test.whitewater", false, &mut Vec::new());
         let (result, sql) = receive(&mut session, &[b"\xff\x7a\x04no such table"]);
         assert_eq!(
             (result, &*sql),

@@ -6,12 +6,34 @@ use crate::call::Call;
 use crate::target::sql::Step;
 use crate::wire::Request;
 
-/// The node's address, version and name; no row before the node has joined its cluster. A server without Galera has no cluster to join.
+/// The node's address, its version, its name in Galera, and whether it is a primary; no row before the node has joined its cluster. A server
+/// without Galera has no cluster to join.
 const STATUS: &str = "/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ \
-     SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version(), @@wsrep_node_name) \
+     SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version(), if(@@wsrep_on, @@wsrep_node_name, ''), \
+     NOT (@@wsrep_on OR @@read_only)) \
      FROM /*M! information_schema.global_status */ /*!50700 performance_schema.global_status */ \
-     WHERE variable_name = 'wsrep_ready' AND (variable_value = 'ON' OR @@wsrep_provider = 'none')";
-const STATUS_WITHOUT_WSREP: &str = "SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version())";
+     WHERE variable_name = 'wsrep_ready' AND (variable_value = 'ON' OR NOT @@wsrep_on OR @@wsrep_provider = 'none')";
+const STATUS_WITHOUT_WSREP: &str =
+    "SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version(), '', NOT @@read_only)";
+
+/// The answers to [`may_write`] for a replica, and for a connection that never has to ask again.
+pub(super) const REPLICA: &[u8] = b"replica";
+pub(super) const SAFE: &[u8] = b"safe";
+
+/// Asks whether a write may follow. A replica takes those of a user whom `read_only` does not stop, and then differs from its primary. Such
+/// a user has to ask each time, since a primary may be demoted. The privileges of a role are not listed.
+pub(super) fn may_write(has_wsrep: bool) -> String {
+    let (before, in_galera) = if has_wsrep {
+        ("/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ ", "@@wsrep_on")
+    } else {
+        ("", "false")
+    };
+    format!(
+        "{before}SELECT CASE WHEN {in_galera} THEN 'safe' WHEN @@read_only THEN 'replica' \
+         WHEN EXISTS (SELECT 1 FROM information_schema.user_privileges WHERE privilege_type IN ('SUPER', 'READ_ONLY ADMIN', 'CONNECTION_ADMIN')) \
+         /*M! OR current_role() IS NOT NULL */ /*!80000 OR current_role() <> 'NONE' */ THEN 'exempt' ELSE 'safe' END"
+    )
+}
 
 /// Makes the statement that follows wait for the writes of all nodes.
 pub(super) const AFTER_EARLIER_WRITES: &str = "/*M! SET STATEMENT wsrep_sync_wait = 1 FOR */ ";

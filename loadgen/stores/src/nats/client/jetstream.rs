@@ -36,6 +36,8 @@ const MARKER: &str = "KV-Operation:";
 pub(super) enum Reply {
     /// A message was stored with this sequence.
     Stored(u64),
+    /// So many messages were removed.
+    Purged(u64),
     /// The last message of a key.
     Entry(Entry),
     /// The bucket exists. Its leader is empty during an election, and `None` without a cluster.
@@ -76,6 +78,7 @@ struct Answer<'a> {
     #[serde(borrow)]
     error: Option<Refusal<'a>>,
     seq: Option<u64>,
+    purged: Option<u64>,
     #[serde(borrow)]
     message: Option<Stored<'a>>,
     config: Option<IgnoredAny>,
@@ -129,7 +132,11 @@ fn from_json(payload: &[u8]) -> Option<Reply> {
     let bucket = |_| Reply::Bucket {
         leader: answer.cluster.map(|cluster| cluster.leader),
     };
-    answer.seq.map(Reply::Stored).or(answer.config.map(bucket))
+    answer
+        .seq
+        .map(Reply::Stored)
+        .or(answer.purged.map(Reply::Purged))
+        .or(answer.config.map(bucket))
 }
 
 fn from_headers(headers: &str, payload: &[u8]) -> Option<Reply> {
@@ -175,6 +182,7 @@ mod tests {
         };
         for (json, expected) in [
             (r#"{"stream":"KV_b", "seq":7}"#, Reply::Stored(7)),
+            (r#"{"success":true,"purged":1}"#, Reply::Purged(1)),
             (
                 r#"{"error":{"code":400,"err_code":10071,"description":"wrong last sequence: 2"},"stream":"KV_b","seq":0}"#,
                 refused(WRONG_LAST_SEQUENCE, "wrong last sequence: 2"),

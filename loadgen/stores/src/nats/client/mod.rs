@@ -14,6 +14,7 @@
 //! setting belongs to the block `jetstream` of the servers' configuration, for a local cluster:
 //! `?sync_interval=always`.
 
+pub(super) mod account;
 mod codec;
 pub(super) mod connection;
 mod entry;
@@ -29,6 +30,7 @@ use record::OutcomeKind;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
+use crate::store::REMOVING;
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use entry::Entry;
@@ -43,6 +45,8 @@ const REPLICAS_MAX: u8 = 5;
 pub struct Nats {
     /// The number of replicas of a new bucket.
     replicas: Option<u8>,
+    /// Whether a deletion purges its key, instead of leaving a marker.
+    purges: bool,
     /// All settings, for a local cluster.
     pub(crate) settings: BTreeMap<String, String>,
 }
@@ -59,19 +63,26 @@ impl Target for Nats {
                 "`{REPLICAS}={given}`: expected a number from 1 to {REPLICAS_MAX}"
             )),
         });
-        super::FILE.settings_with(settings)?;
+        let mut settings = settings.clone();
+        let purges = settings
+            .remove(REMOVING.0)
+            .is_some_and(|value| value == REMOVING.1);
+        super::FILE.settings_with(&settings)?;
         Ok(Arc::new(Nats {
             replicas: replicas.transpose()?,
-            settings: settings.clone(),
+            purges,
+            settings,
         }))
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[REPLICAS]
+        &[REPLICAS, REMOVING.0]
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        Some(Box::new(codec::Nats::new(credential, self.replicas)))
+        Some(Box::new(
+            codec::Nats::new(credential, self.replicas).purging(self.purges),
+        ))
     }
 
     /// A token, `user:password`, or an NKey.

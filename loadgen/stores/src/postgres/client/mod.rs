@@ -10,16 +10,16 @@
 //! * There is no index and no term: they are 0 and absent. The timeline, which changes when a standby is promoted, names
 //!   the leader.
 //!
-//! `?user=…&database=…` say who logs in and where; both are `postgres` by default. Any other setting belongs to Patroni or to
+//! `?user=…&database=…` say who logs in and where; by default `postgres`, and the database with the name of the user. Any other setting belongs to Patroni or to
 //! the servers, for a local cluster: `?synchronous_mode=true`, `?postgresql.fsync=off`.
 
 mod authentication;
-pub(super) mod connection;
 mod lists;
 mod message;
 mod scram;
 mod session;
 mod statement;
+pub(super) mod survey;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,12 +55,12 @@ impl Postgres {
     };
 }
 
-/// The login that the packages of PostgreSQL create.
+/// The user that the packages of PostgreSQL create. As for psql, the database is that with the name of the user.
 fn default_login() -> Login {
     Login {
         user: "postgres".to_owned(),
         password: String::new(),
-        database: "postgres".to_owned(),
+        database: String::new(),
     }
 }
 
@@ -139,6 +139,10 @@ impl Target for Postgres {
         }
     }
 
+    fn overlooks_closes(&self) -> bool {
+        true
+    }
+
     fn only_leaders_write(&self) -> bool {
         true
     }
@@ -151,7 +155,9 @@ impl Target for Postgres {
         let mut line = || lines.next().unwrap_or_default();
         let (address, version, is_standby, timeline) = (line(), line(), line() == "t", line());
         let leader = match timeline {
-            "" => String::new(),
+            "" if is_standby => String::new(),
+            // The server does not tell its timeline.
+            "" => format!("primary {address}"),
             timeline => format!("timeline-{timeline}"),
         };
         let version = version.split(' ').next().unwrap_or_default();
@@ -213,6 +219,8 @@ mod tests {
             ("10.0.0.2:5432", "timeline-1A")
         );
         assert_eq!(probed("10.0.0.2:5432\n15.14\nt").leader, "");
+        let without_log = probed("10.0.0.1:5432\n15.14\nf");
+        assert!(without_log.node == without_log.leader && without_log.node.contains("10.0.0.1:5432"));
     }
 
     #[test]

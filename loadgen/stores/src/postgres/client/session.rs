@@ -15,7 +15,7 @@ use super::statement::{ABOUT_SESSION, SHOW_WARNINGS, Statement};
 use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
-use crate::wire::{Codec, CodecError, Received, Request};
+use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The codes with which a server refuses a login: for its user, its host or its encryption, and for its password.
 const LOGIN_REFUSED: [&str; 2] = ["28000", "28P01"];
@@ -43,6 +43,10 @@ pub(crate) struct Session {
     hides_warnings: bool,
     /// Whether the answer to [`SHOW_WARNINGS`] comes before the answer to the current statement.
     skips_result: bool,
+    /// The statement for the status. The first that fails is replaced.
+    status: Statement,
+    /// Whether `running` is a [`Session::query`].
+    is_query: bool,
     /// The statements that the server has prepared.
     prepared: Vec<Statement>,
     /// The statement whose `Parse` is in flight.
@@ -72,6 +76,8 @@ impl Session {
             is_direct: false,
             hides_warnings: false,
             skips_result: false,
+            status: Statement::Status,
+            is_query: false,
             prepared: Vec::new(),
             preparing: None,
             running: None,
@@ -89,7 +95,11 @@ impl Session {
 
     /// Sends the statement for the next step of a request.
     fn run(&mut self, exchange: Exchange, out: &mut Vec<u8>) {
-        let statement = Statement::of(exchange.step, &exchange.request);
+        let statement = match Statement::of(exchange.step, &exchange.request) {
+            Statement::Status => self.status,
+            other => other,
+        };
+        self.is_query = false;
         self.show_warnings(&exchange, out);
         let is_new = !self.prepared.contains(&statement);
         self.preparing = (is_new && self.is_direct).then_some(statement);
@@ -121,14 +131,12 @@ impl Session {
         self.show_warnings(&exchange, out);
         message::parse("", sql, &mut self.buffer, out);
         message::execute("", &[], &mut self.buffer, out);
-        (self.running, self.preparing) = (Some(exchange), None);
+        (self.running, self.preparing, self.is_query) = (Some(exchange), None, true);
     }
 
-    /// Asks for the value of a setting, as `SHOW` does.
-    pub(super) fn show(&mut self, name: &str, out: &mut Vec<u8>) {
-        message::parse("", "SELECT current_setting($1)", &mut self.buffer, out);
-        message::execute("", &[name.as_bytes()], &mut self.buffer, out);
-        (self.running, self.preparing) = (Some(Exchange::new(0, Request::Status)), None);
+    /// Whether no pooler is in between.
+    pub(super) fn is_direct(&self) -> bool {
+        self.is_direct
     }
 
     /// The server has accepted the login.
@@ -206,10 +214,20 @@ impl Session {
         let exchange = self.running.take();
         let mut exchange =
             exchange.ok_or_else(|| CodecError::protocol("the server sent an answer without a request"))?;
-        Ok(exchange.ended().unwrap_or_else(|| {
-            self.run(exchange, out);
-            Received::Nothing
-        }))
+        let is_first_status =
+            exchange.request == Request::Status && !self.is_query && self.status == Statement::Status;
+        match exchange.ended() {
+            Some(Received::Result {
+                number,
+                result: Err(error),
+            }) if is_first_status && !is_transient(&error) => {
+                self.status = Statement::StatusWithoutLog;
+                self.run(Exchange::new(number, Request::Status), out);
+            }
+            Some(ended) => return Ok(ended),
+            None => self.run(exchange, out),
+        }
+        Ok(Received::Nothing)
     }
 }
 
@@ -325,6 +343,13 @@ impl Codec for Session {
         };
         Ok(Some((length, meaning)))
     }
+}
+
+/// Whether the class of an error is a rollback, a lack of resources or an intervention.
+fn is_transient(error: &RpcStatus) -> bool {
+    ["40", "53", "57"]
+        .iter()
+        .any(|class| Report::severity_and_code(error).1.starts_with(class))
 }
 
 /// The error for a linearizable read of a node that takes no writes. The server has the same code for writes.
@@ -494,6 +519,21 @@ mod tests {
         let row = b"D\0\0\0\x0a\0\x01\xff\xff\xff\xff".to_vec();
         let result = receive(&mut session, &[row, message(b'C', "SELECT 1\0"), ready]);
         assert_eq!(result, Some(Ok(b"0".to_vec())));
+    }
+
+    #[test]
+    fn a_server_without_functions_about_its_log_has_a_status() {
+        let (mut session, ready) = (open("7 notice"), message(b'Z', "I"));
+        let refused = [report(b'E', "ERROR", "42501"), ready];
+        session.request(0, &Request::Status, &mut Vec::new());
+        assert_eq!(receive(&mut session, &refused), None);
+        assert_eq!(
+            receive(&mut session, &refused),
+            Some(Err("ERROR 42501: text".to_owned()))
+        );
+        let mut sent = Vec::new();
+        session.request(1, &Request::Status, &mut sent);
+        assert!(!String::from_utf8_lossy(&sent).contains("wal"));
     }
 
     #[test]

@@ -14,6 +14,13 @@ const STATUS: &str = "SELECT concat_ws(E'\\n', \
      THEN (SELECT upper(to_hex(received_tli)) FROM pg_stat_wal_receiver WHERE status = 'streaming') \
      ELSE ltrim(left(pg_walfile_name(pg_current_wal_lsn()), 8), '0') END)";
 
+/// The same without the timeline, for a server whose functions about the log give errors, as those of Aurora do. Behind one address,
+/// the time of their start tells servers apart.
+const STATUS_WITHOUT_LOG: &str = "SELECT concat_ws(E'\\n', \
+     concat_ws(' ', host(inet_server_addr()) || ':' || inet_server_port(), extract(epoch FROM pg_postmaster_start_time())), \
+     current_setting('server_version'), \
+     pg_is_in_recovery())";
+
 /// Queries the backend PID of a session, and the lowest severity of the messages that it sends.
 pub(super) const ABOUT_SESSION: &str =
     "SELECT pg_backend_pid() || ' ' || current_setting('client_min_messages')";
@@ -37,6 +44,7 @@ pub(super) enum Statement {
     /// Reads from any node.
     ReadLocal,
     Status,
+    StatusWithoutLog,
     CreateTable,
 }
 
@@ -77,6 +85,7 @@ impl Statement {
             Statement::Confirm => "confirm",
             Statement::ReadLocal => "read_local",
             Statement::Status => "status",
+            Statement::StatusWithoutLog => "status_without_log",
             Statement::CreateTable => "create_table",
         }
     }
@@ -104,6 +113,7 @@ impl Statement {
             }
             Statement::ReadLocal => "SELECT (SELECT v FROM whitewater WHERE k = $1)",
             Statement::Status => STATUS,
+            Statement::StatusWithoutLog => STATUS_WITHOUT_LOG,
             // Keys and values are bytes, so that no encoding, collation or NUL gets in their way.
             Statement::CreateTable => {
                 "CREATE TABLE IF NOT EXISTS whitewater (k bytea PRIMARY KEY, v bytea NOT NULL)"

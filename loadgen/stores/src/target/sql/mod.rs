@@ -55,7 +55,7 @@ pub(crate) struct Login {
 
 impl Login {
     /// The credential is a password or `user:password`. If a setting names the user, the whole credential is the password, unless it begins
-    /// with that very name. Missing parts come from `default`.
+    /// with that very name. Missing parts come from `default`; if that has no database either, it has the name of the user.
     pub(crate) fn new(
         credential: Option<&str>,
         settings: &BTreeMap<String, String>,
@@ -70,10 +70,19 @@ impl Login {
             }
             None => split_login(credential),
         };
+        let user = user.map_or(default.user, str::to_owned);
+        let databases = [settings.get(DATABASE), Some(&default.database)]
+            .into_iter()
+            .flatten();
+        let database = databases
+            .chain([&user])
+            .find(|name| !name.is_empty())
+            .cloned()
+            .unwrap_or_default();
         Login {
-            user: user.map_or(default.user, str::to_owned),
+            user,
             password: password.to_owned(),
-            database: settings.get(DATABASE).cloned().unwrap_or(default.database),
+            database,
         }
     }
 }
@@ -206,6 +215,14 @@ mod tests {
         assert_eq!(of(Some("sec:ret"), &settings), "me sec:ret mine");
         assert_eq!(of(Some("me:sec:ret"), &settings), "me sec:ret mine");
         assert_eq!(of(Some("you:sec:ret"), &BTreeMap::new()), "you sec:ret test");
+        let without_database = Login {
+            database: String::new(),
+            ..default.clone()
+        };
+        assert_eq!(
+            Login::new(Some("shop:"), &BTreeMap::new(), without_database).database,
+            "shop"
+        );
     }
 
     #[test]

@@ -42,6 +42,8 @@ pub(super) struct Nats {
     credential: Option<Secret>,
     tls: Tls,
     replicas: Option<u8>,
+    /// Whether a deletion purges its key.
+    purges: bool,
     server: Server,
     /// The prefix of the reply subjects; empty until the server has sent `INFO`.
     inbox: String,
@@ -75,6 +77,10 @@ enum Step {
     Write,
     /// Writes a key unless it has changed since it was read. The flag says whether the key held a value then.
     Replace(Call, bool),
+    /// Removes all messages of a key.
+    Purge,
+    /// Returns the answer as it is.
+    Api,
 }
 
 impl Nats {
@@ -83,12 +89,22 @@ impl Nats {
             credential: credential.map(Secret::new),
             tls: Tls::Off,
             replicas,
+            purges: false,
             server: Server::default(),
             inbox: String::new(),
             awaited: HashMap::new(),
             sent: 0,
             refused: 0,
         }
+    }
+
+    pub(super) fn purging(self, purges: bool) -> Nats {
+        Nats { purges, ..self }
+    }
+
+    /// Sends any request without a body to JetStream.
+    pub(super) fn ask_api(&mut self, subject: &str, out: &mut Vec<u8>) {
+        self.send(0, Step::Api, subject, "", b"", out);
     }
 }
 
@@ -140,6 +156,17 @@ impl Codec for Nats {
                 }
                 // Scans are refused before the run.
                 Call::Get { key } | Call::Scan { start: key, .. } => self.read(number, Step::Read, key, out),
+                Call::Delete { key } if self.purges => {
+                    let filter = json!({ "filter": subject(key) }).to_string();
+                    self.send(
+                        number,
+                        Step::Purge,
+                        &format!("$JS.API.STREAM.PURGE.{STREAM}"),
+                        "",
+                        filter.as_bytes(),
+                        out,
+                    );
+                }
                 Call::Cas { key, .. } | Call::Delete { key } => {
                     self.read(number, Step::Compare(call.clone()), key, out);
                 }
@@ -194,7 +221,7 @@ impl Codec for Nats {
 }
 
 /// The stream behind the bucket `whitewater`.
-const STREAM: &str = "KV_whitewater";
+pub(super) const STREAM: &str = "KV_whitewater";
 
 /// The subject of a key. Characters with a meaning in subjects are replaced by `=` and their code.
 fn subject(key: &str) -> String {
@@ -308,6 +335,7 @@ impl Nats {
             return Received::Nothing;
         };
         let result = match Reply::parse(headers, payload) {
+            _ if matches!(step, Step::Api) => Some(Ok(payload.to_vec())),
             Ok(reply) => self.advance(number, step, reply, out),
             Err(unknown) => Some(Err(RpcStatus::of_store(unknown))),
         };
@@ -339,6 +367,12 @@ impl Nats {
                 }
                 .encode()))
             }
+            (Step::Purge, Reply::Purged(messages)) => Some(Ok(Entry {
+                written: true,
+                sequence: 0,
+                value: (messages > 0).then(Vec::new),
+            }
+            .encode())),
             (Step::Replace(call, _), Reply::Refused { code, .. }) if code == WRONG_LAST_SEQUENCE => {
                 let key = call.key().to_owned();
                 self.read(number, Step::Compare(call), &key, out);
@@ -427,7 +461,7 @@ impl Nats {
                 self.find_bucket(INTERNAL_REQUEST, out);
             }
         }
-        let is_written = matches!(step, Step::Write | Step::Replace(..));
+        let is_written = matches!(step, Step::Write | Step::Replace(..) | Step::Purge);
         let (why, text) = match code {
             NO_RESPONDERS => (
                 UNDELIVERED,
