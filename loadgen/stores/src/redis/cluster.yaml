@@ -7,7 +7,6 @@ node: { command: ['false', '{server}'] }
 client: { builtin: redis, with: { wait: '{with.wait}', ask-sentinels: '{with.ask-sentinels}' } }
 locks: { renewals: true }
 assume: [correct-adapter]
-guarantees_of: redis
 guarantees:
   - allows: [lost-writes, stale-reads]
     says: replication is asynchronous, and a primary that is cut off goes on serving until the node timeout

@@ -157,7 +157,7 @@ fn the_probe_reports_node_leader_and_version() {
         db_size: 20480,
         leader: 0x8e9e_05c5_2164_694d,
         raft_index: 4,
-        errors: Vec::new(),
+        ..Default::default()
     };
     let node_status = Etcd.probed(&status.encode_to_vec()).unwrap();
     let expected = NodeStatus {
