@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 75
     container:
-      # Debian, whose packages the script installs. `.ci/public-api` reads the rustdoc JSON of this version of Rust.
+      # Debian, whose packages the script installs.
       image: rust:1.95-bookworm
       # The SSH hosts of the tests are network and mount namespaces.
       options: --privileged --init

@@ -11,5 +11,5 @@ fn main() -> ExitCode {
         args = ["--always", "--dirty=-modified", "--exclude=*"],
         fallback = "unknown"
     ));
-    chaos::cli::main()
+    harness::cli::main()
 }

@@ -476,8 +476,8 @@ fn exports_have_the_format_of_knossos() {
         "{text}"
     );
     let again = folder.path().join("again.edn");
-    let read = chaos::history::load(&file, None, |_, _| {}).unwrap().0;
-    chaos::history::export(&read, &again).unwrap();
+    let read = checker::history::load(&file, None, |_, _| {}).unwrap().0;
+    checker::history::export(&read, &again).unwrap();
     assert_eq!(
         std::fs::read_to_string(&again).unwrap(),
         text,

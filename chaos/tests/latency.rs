@@ -1,6 +1,6 @@
 //! Limits on latency among the checks of a scenario.
 
-use chaos::scenario::{Scenario, ScenarioSpec};
+use harness::scenario::Scenario;
 use reports::record::CheckStatus;
 
 use crate::runs::{Scratch, chaos, printed};
@@ -62,16 +62,14 @@ fn a_percentile_of_too_few_operations_is_no_pass() {
 }
 
 #[test]
-fn wrong_limits_are_refused_and_the_released_type_does_not_drop_right_ones() {
+fn wrong_limits_are_refused() {
     for (limits, expected) in [
         ("", "allowed: p50, p90, p95, p99, p99.9, max"),
         ("p98: 1s", "allowed: p50, p90, p95, p99, p99.9, max"),
         ("p99: 0s", "a limit of no length"),
         ("p99: 50", "has no unit"),
     ] {
-        let error = ScenarioSpec::parse("a.yaml", &scenario(limits, "")).unwrap_err();
+        let error = Scenario::parse("a.yaml", &scenario(limits, "")).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
-    let error = Scenario::parse("a.yaml", &scenario("p99: 1s", "")).unwrap_err();
-    assert!(error.to_string().contains("`checks.latency`"), "{error}");
 }

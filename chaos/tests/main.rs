@@ -11,7 +11,6 @@ mod controls;
 mod everyday_mistakes;
 mod exit_codes;
 mod explain;
-mod facade;
 mod first_hour;
 mod hunt;
 mod judged_again;

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use chaos::proxy::{Counters, CutMode, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use harness::proxy::{Counters, CutMode, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
 use testkit::Deadline;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};

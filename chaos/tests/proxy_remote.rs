@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::Router;
 use axum::http::{Method, StatusCode};
-use chaos::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
+use harness::proxy::{FaultProxy, ProxyError, Stream, Toxic, ToxicKind};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
@@ -179,7 +179,7 @@ async fn invalid_addresses_are_rejected() {
 
 #[tokio::test]
 async fn a_shared_server_keeps_proxies_of_others() {
-    let host = chaos::proxy::Embedded::new(1);
+    let host = harness::proxy::Embedded::new(1);
     host.create_at("theirs", "127.0.0.1:0", "127.0.0.1:9")
         .await
         .unwrap();
@@ -215,7 +215,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
         {"name":"a","type":"limit_data","stream":"upstream","toxicity":1,"attributes":{"bytes":5000000000}},
         {"name":"b","type":"latency","stream":"upstream","toxicity":1,"attributes":{"latency":-5,"jitter":0}},
         {"name":"c","type":"http_faults","stream":"upstream","toxicity":1,"attributes":{"codes":[500]}}]}"#;
-    let host = chaos::proxy::Embedded::new(1);
+    let host = harness::proxy::Embedded::new(1);
     let api = host
         .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
         .unwrap();
@@ -247,7 +247,7 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
 #[cfg(feature = "toxiproxy")]
 #[tokio::test]
 async fn toxiproxy_rust_makes_every_call_that_it_can() {
-    let host = chaos::proxy::Embedded::new(1);
+    let host = harness::proxy::Embedded::new(1);
     let api = host
         .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
         .unwrap();
@@ -304,7 +304,7 @@ fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
 
 #[tokio::test]
 async fn the_servers_reason_for_a_rejected_proxy_is_reported() {
-    let host = chaos::proxy::Embedded::new(1);
+    let host = harness::proxy::Embedded::new(1);
     let api = host
         .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
         .unwrap();

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use chaos::scenario::{Pace, ScenarioSpec};
+use harness::scenario::{Pace, Scenario};
 use reports::record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed};
@@ -16,7 +16,7 @@ fn the_record_of_a_run_has_its_scale_and_repeats_it() {
     let output = scratch.run(&file, &[&["--engine", "sim", "--seed", "1"], &FLAGS[..]].concat());
     let summary = printed(&output, 0);
     assert!(summary.contains(&FLAGS.join(" ")), "{summary}");
-    let recorded = ScenarioSpec::load(&scratch.out().join("scenario.yaml")).unwrap();
+    let recorded = Scenario::load(&scratch.out().join("scenario.yaml")).unwrap();
     assert_eq!(
         (
             recorded.duration.0.as_secs(),

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use chaos::scenario::ScenarioSpec;
+use harness::scenario::Scenario;
 
 use crate::scenario_schema::names_of;
 
@@ -24,7 +24,7 @@ fn bad_scenarios_are_rejected_with_the_stored_message() {
     for file in files {
         let name = file.file_name().unwrap().to_str().unwrap();
         let text = std::fs::read_to_string(&file).unwrap();
-        let actual = match ScenarioSpec::parse(name, &text) {
+        let actual = match Scenario::parse(name, &text) {
             Ok(_) => panic!("{name} was accepted"),
             Err(error) => format!("{error}\n"),
         };
@@ -46,7 +46,7 @@ fn bad_scenarios_are_rejected_with_the_stored_message() {
 #[test]
 fn a_missing_file_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let error = ScenarioSpec::load(&folder.path().join("missing.yaml")).unwrap_err();
+    let error = Scenario::load(&folder.path().join("missing.yaml")).unwrap_err();
     assert!(error.to_string().contains("missing.yaml"), "{error}");
     assert!(std::error::Error::source(&error).is_some());
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use chaos::scenario::{Fault, Mode, Pace, ScenarioSpec, Shape, Store, Target, Within};
+use harness::scenario::{Fault, Mode, Pace, Scenario, Shape, Store, Target, Within};
 
 fn included() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
@@ -15,8 +15,8 @@ fn included() -> Vec<PathBuf> {
     files
 }
 
-fn parse(text: &str) -> ScenarioSpec {
-    ScenarioSpec::parse("test.yaml", text).unwrap_or_else(|error| panic!("{error}"))
+fn parse(text: &str) -> Scenario {
+    Scenario::parse("test.yaml", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn included_scenarios_have_no_warnings_and_match_their_file_names() {
     let files = included();
     assert!(files.len() >= 5, "{files:?}");
     for file in files {
-        let scenario = ScenarioSpec::load(&file).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = Scenario::load(&file).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(scenario.name.value, file.file_stem().unwrap().to_str().unwrap());
         assert!(!scenario.about.is_empty(), "{}", file.display());
         let drawn = scenario.drawn(1);
@@ -38,13 +38,13 @@ fn included_scenarios_have_no_warnings_and_match_their_file_names() {
 #[test]
 fn a_written_scenario_parses_as_the_same_scenario() {
     for file in included() {
-        let scenario = ScenarioSpec::load(&file).unwrap();
+        let scenario = Scenario::load(&file).unwrap();
         let text = scenario.to_yaml();
         assert_eq!(parse(&text), scenario, "{text}");
         assert!(!text.contains('!'), "a fault must be a map, not a tag:\n{text}");
         let as_json = serde_json::to_value(&scenario).unwrap();
         assert_eq!(
-            serde_json::from_value::<ScenarioSpec>(as_json).unwrap(),
+            serde_json::from_value::<Scenario>(as_json).unwrap(),
             scenario,
             "as in a run's manifest"
         );
@@ -58,7 +58,7 @@ fn a_written_scenario_parses_as_the_same_scenario() {
     assert_eq!(awkward.seed, Some(u64::MAX));
     let as_json = serde_json::to_string(&awkward).unwrap();
     assert_eq!(
-        serde_json::from_str::<ScenarioSpec>(&as_json).unwrap(),
+        serde_json::from_str::<Scenario>(&as_json).unwrap(),
         awkward,
         "{as_json}"
     );
@@ -68,10 +68,10 @@ fn a_written_scenario_parses_as_the_same_scenario() {
 /// Unsupported faults are errors.
 #[test]
 fn included_scenarios_run_on_other_stores() {
-    let mut refused = Vec::new();
+    let (mut refused, etcd) = (Vec::new(), "etcd".parse::<Store>().unwrap());
     for file in included() {
-        let own = ScenarioSpec::load(&file).unwrap();
-        let scenario = match ScenarioSpec::load_for(&file, Some(&Store::Etcd)) {
+        let own = Scenario::load(&file).unwrap();
+        let scenario = match Scenario::load_for(&file, Some(&etcd)) {
             Ok(scenario) => scenario,
             Err(error) => {
                 assert!(error.lack().is_some(), "{error}");
@@ -79,7 +79,7 @@ fn included_scenarios_run_on_other_stores() {
                 continue;
             }
         };
-        assert_eq!(scenario.cluster.target.value, Store::Etcd);
+        assert_eq!(scenario.cluster.target.value, etcd);
         assert_eq!(
             (scenario.expand(), scenario.warnings()),
             (own.expand(), Vec::new())
@@ -131,8 +131,7 @@ fn all_checks_are_enabled_by_default() {
 #[test]
 fn repeated_faults_expand_into_one_list_ordered_by_time() {
     let scenario =
-        ScenarioSpec::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/leader-kill.yaml"))
-            .unwrap();
+        Scenario::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/leader-kill.yaml")).unwrap();
     let plan = scenario.expand();
     let lines: Vec<String> = plan.iter().map(ToString::to_string).collect();
     let expected = [
@@ -145,7 +144,7 @@ fn repeated_faults_expand_into_one_list_ordered_by_time() {
     ];
     assert_eq!(lines, expected);
     assert_eq!(plan[1].repetition, 1);
-    let Fault::Partition(partition) = &plan[3].action else {
+    let Fault::Partition(partition) = &plan[3].kind else {
         panic!("{:?}", plan[3]);
     };
     assert_eq!(
@@ -178,7 +177,7 @@ fn a_rolling_restart_stops_every_node_once() {
     );
     assert!(
         plan.iter()
-            .all(|fault| fault.action.name() == "stop" && fault.length == Duration::from_secs(1))
+            .all(|fault| fault.kind.name() == "stop" && fault.length == Duration::from_secs(1))
     );
 }
 
@@ -261,7 +260,7 @@ fn a_saved_file_gives_the_same_scenario_or_the_same_error() {
     let load = |contents: &[u8]| {
         let path = folder.path().join("saved.yaml");
         std::fs::write(&path, contents).unwrap();
-        ScenarioSpec::load(&path).map_err(|error| error.to_string())
+        Scenario::load(&path).map_err(|error| error.to_string())
     };
     let text = include_str!("../scenarios/leader-kill.yaml");
     let clean = load(text.as_bytes()).unwrap();
@@ -287,7 +286,7 @@ fn a_saved_file_gives_the_same_scenario_or_the_same_error() {
 #[test]
 fn the_example_scenario_has_no_warnings() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/one-file-store.yaml");
-    let scenario = ScenarioSpec::load(&file).unwrap_or_else(|error| panic!("{error}"));
+    let scenario = Scenario::load(&file).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(scenario.warnings(), []);
     assert_eq!(scenario.workload.watches.value, 0);
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use chaos::scenario::ScenarioSpec;
+use harness::scenario::Scenario;
 use hosts::place::Inventory;
 use serde_yaml::Value;
 use storefile::StoreFile;
@@ -14,7 +14,7 @@ use crate::runs::{Scratch, chaos, printed};
 type ErrorOf = fn(&str) -> Option<String>;
 
 fn scenario(text: &str) -> Option<String> {
-    ScenarioSpec::parse("a.yaml", text)
+    Scenario::parse("a.yaml", text)
         .err()
         .map(|error| error.to_string())
 }

@@ -31,7 +31,6 @@ mod affinity;
 pub mod agents;
 pub mod cli;
 pub mod compare;
-mod compat;
 pub mod export;
 pub mod place;
 mod preflight;
@@ -52,8 +51,6 @@ pub mod internal {
 }
 
 pub use client::{Call, Client, ClientError, ClientOptions, Reads, Route};
-#[doc(hidden)]
-pub use compat::root::*;
 pub use engine::clock::RunClock;
 pub use engine::preload::PreloadError;
 pub use engine::run::{LoadConfig, LoadError, Overflow, Progress, Share, run};

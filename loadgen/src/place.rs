@@ -6,6 +6,3 @@ pub use hosts::place::{
     AgentProgram, ExternalNodes, HostPipe, HostSystem, Inventory, NodeTls, PlaceError, Preview, Restart,
     Tell, connection, parse_image, parse_label, stdio,
 };
-
-#[doc(hidden)]
-pub use crate::compat::place::*;

@@ -14,10 +14,12 @@ fn top_modules_have_no_cycle_of_imports() {
             continue;
         };
         let top = within.split(['/', '.']).next().unwrap();
+        if top == "main" {
+            continue;
+        }
         let root = read(Path::new(package).join("src/lib.rs"));
-        // Tests may look at everything, and so may the earlier names, which modules only re-export.
-        if top == "compat"
-            || root.contains(&format!("#[cfg(test)]\nmod {top};"))
+        // Tests may look at everything.
+        if root.contains(&format!("#[cfg(test)]\nmod {top};"))
             || within
                 .split('/')
                 .any(|part| ["tests", "tests.rs"].contains(&part))

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod layers;
+mod wire;
 
 use std::collections::BTreeSet;
 use std::fs;

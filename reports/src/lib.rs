@@ -19,7 +19,6 @@ mod archive;
 pub mod cli;
 mod colour;
 pub mod compare;
-mod compat;
 pub mod detail;
 pub mod formats;
 mod html;

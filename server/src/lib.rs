@@ -37,7 +37,6 @@ pub mod mutants;
 
 pub mod cli;
 pub mod clock;
-mod compat;
 pub mod config;
 mod counters;
 mod ctl_support;
@@ -69,9 +68,6 @@ pub mod tls;
 mod token;
 mod transport;
 pub mod wal;
-
-#[doc(hidden)]
-pub use compat::root::*;
 
 /// Largest frame accepted from a peer.
 const FRAME_BYTES_MAX: usize = 16 << 20;

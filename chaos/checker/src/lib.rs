@@ -20,7 +20,6 @@
 //! documentation; the compiler's warning or `.github/CHANGELOG.md` names their successors.
 
 mod budget;
-mod compat;
 mod convergence;
 mod data_type;
 mod earliest;
@@ -55,8 +54,6 @@ use record::{CheckName, Event, Nanos, Observation};
 use crate::history::History;
 use linearizable::Parameters;
 
-#[doc(hidden)]
-pub use compat::root::*;
 pub use convergence::{converges, converges_while_others_write};
 pub use data_type::{TypeMismatch, data_type};
 pub use index::{IndexFault, IndexOrder};

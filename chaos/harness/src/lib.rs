@@ -38,16 +38,12 @@
 //! To this crate, nodes are processes behind a network interface. Nothing that a node reports about itself can make a
 //! run pass: its reports only select targets and reveal violations. There is one exception: no progress is required
 //! while the leader has bad links.
-//!
-//! Every item may change with any release, unless the package `chaos` re-exports it. That package has the released names; [`compat`] holds
-//! only those of their parts that have to be in this crate.
 
 mod agent;
 mod analysis;
 pub mod cli;
 pub mod clients;
 pub mod cluster;
-pub mod compat;
 mod controls;
 mod doctor;
 pub mod fault;

@@ -8,7 +8,6 @@
 #[path = "../runs/mod.rs"]
 mod runs;
 
-mod compat;
 mod drills;
 mod end_to_end;
 mod episodes;

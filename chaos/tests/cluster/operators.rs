@@ -12,8 +12,8 @@ use std::process::Stdio;
 use crate::runs::{
     Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line, without_deadlines,
 };
-use chaos::mutants::cards;
-use chaos::symptom::Symptom;
+use harness::mutants::cards;
+use harness::symptom::Symptom;
 use nix::sys::signal::Signal;
 use reports::record::{FaultWindow, Outcome};
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use crate::runs::{Scratch, chaos, text};
-use chaos::scenario::ScenarioSpec;
+use harness::scenario::Scenario;
 use reports::record::{Outcome, RunFolder, Suite};
 use serde_json::Value;
 
@@ -183,7 +183,7 @@ fn slow_a_violation_is_reproduced_by_replay_and_by_shrink() {
     .unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let result = lines(&output).pop().unwrap();
-    let smallest = ScenarioSpec::load(&folder("small").join("scenario.yaml")).unwrap();
+    let smallest = Scenario::load(&folder("small").join("scenario.yaml")).unwrap();
     // How far the scenario shrinks within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts
     // that in the simulator. Here, the result is the scenario that was written, and what was measured has reproduced the failure.
     assert_eq!(result["smallest"]["faults"], smallest.expand().len(), "{result}");

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use chaos::proxy::{CutMode, ProxyError, Stream, Toxic, ToxicKind};
+use harness::proxy::{CutMode, ProxyError, Stream, Toxic, ToxicKind};
 use tokio::io::AsyncReadExt as _;
 
 use super::rig::{Rig, expect_delivery, is_refused, read_to_end, receive, send};

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::runs::toxiproxy::Server;
-use chaos::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use harness::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;

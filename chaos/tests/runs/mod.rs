@@ -10,9 +10,9 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use chaos::cluster::{Cluster, ClusterSpec};
-use chaos::proxy::FaultProxy;
-use chaos::scenario::Store;
+use harness::cluster::{Cluster, ClusterConfig};
+use harness::proxy::FaultProxy;
+use harness::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use record::{Hunt, HuntCounts};
@@ -208,14 +208,14 @@ impl Scratch {
 
     /// Starts three nodes of the reference store in the directory of the run, without a run.
     pub(crate) async fn cluster(&self) -> Cluster {
-        let spec = ClusterSpec {
+        let spec = ClusterConfig {
             nodes: 3,
             folder: self.out(),
             store: Store::Raft,
             command: vec![env!("CARGO_BIN_EXE_chaos").to_owned(), "node".to_owned()],
             node_arguments: Vec::new(),
             obedient: false,
-            own_disks: false,
+            watch: Default::default(),
             link_prefix: String::new(),
             settings: std::collections::BTreeMap::new(),
             hosts: None,

@@ -5,7 +5,6 @@ pub mod auxiliary;
 pub mod cleanup;
 pub mod client;
 pub mod clock;
-mod compat;
 pub mod groups;
 pub mod history;
 mod known_keys;

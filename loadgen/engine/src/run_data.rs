@@ -47,16 +47,6 @@ pub struct RunData {
     pub aborted: Option<String>,
     /// The lowest process identifier that the history does not use.
     pub next_process: u64,
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `plan_start`")]
-    pub begins: Nanos,
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `last_operation_end`")]
-    pub ended: Nanos,
-    /// A copy of `latencies` in the results of agents; empty otherwise.
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `latencies`")]
-    pub log: IntervalLog,
     /// The histograms from which the latencies in `load` were computed.
     #[doc(hidden)]
     pub latency_totals: LatencyTotals,
@@ -144,11 +134,7 @@ impl RunData {
     pub fn bare(load: Load, latencies: IntervalLog, latency_totals: LatencyTotals) -> RunData {
         let workload =
             Workload::new(crate::workload::WorkloadConfig::default(), 0).expect("the default makes sense");
-        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         RunData {
-            begins: 0,
-            ended: 0,
-            log: IntervalLog::empty(latencies.start),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             latency: latency_totals.headline(),
             plan_start: load.intervals.first().map_or(0, |interval| interval.start),

@@ -10,7 +10,6 @@
 //!
 //! This crate knows no store, no load and no fault.
 
-mod compat;
 pub mod encoding;
 pub mod http;
 pub mod place;

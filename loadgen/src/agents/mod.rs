@@ -31,8 +31,5 @@ pub use offset::{ClockOffset, Exchange};
 pub use service::{serve, serve_connection};
 pub use transfer::RESULT_BYTES_MAX;
 
-#[doc(hidden)]
-pub use crate::compat::agents::*;
-
 /// Maximum number of agents in a run.
 pub const AGENTS_MAX: usize = 64;

@@ -150,11 +150,7 @@ impl PartialResult {
         };
         let latency_totals = LatencyTotals::rebuild(&load, ess_ratio, &self.series)
             .map_err(|name| format!("it sent an unknown series of latencies (`{name}`)"))?;
-        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         Ok(RunData {
-            begins,
-            ended: finished.ended,
-            log: latencies.clone(),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
             latencies,

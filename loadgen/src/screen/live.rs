@@ -30,29 +30,11 @@ pub trait Picture: Clone + Send + 'static {
     /// The complete state at one moment. Reports may be dropped, so they must not be incremental.
     type Report: Send + 'static;
 
-    /// Updates the content with the latest report. Must be implemented: the default only calls its deprecated predecessor.
-    fn update(&mut self, report: Self::Report) {
-        #[expect(deprecated, reason = "earlier implementations have only this method")]
-        self.take_in(report);
-    }
+    /// Updates the content with the latest report.
+    fn update(&mut self, report: Self::Report);
 
-    /// Marks this copy as paused; it will not be updated. Must be implemented, like [`update`](Picture::update).
-    fn pause(&mut self) {
-        #[expect(deprecated, reason = "earlier implementations have only this method")]
-        self.hold_still();
-    }
-
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `update`")]
-    fn take_in(&mut self, report: Self::Report) {
-        self.update(report);
-    }
-
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `pause`")]
-    fn hold_still(&mut self) {
-        self.pause();
-    }
+    /// Marks this copy as paused; it will not be updated.
+    fn pause(&mut self);
 
     /// Draws the content; must support any size, even zero.
     fn draw(&self, frame: &mut Frame<'_>, color: bool);

@@ -27,6 +27,3 @@ pub use display::Display;
 pub use live::{Closed, Live, Picture};
 pub use mode::{ColorMode, DisplayMode, DisplayPreferences, ScreenMode, TerminalEnvironment};
 pub use snapshot::{EndpointRow, LagRow, LatencyRow, OperationRow, OutcomeRow, Snapshot};
-
-#[doc(hidden)]
-pub use crate::compat::screen::*;

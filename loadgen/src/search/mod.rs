@@ -43,6 +43,3 @@ pub use probe::{
 };
 pub use sweep::{RATES_MAX, Sweep, SweepPoint, geometric, knee, order, sweep, sweep_until};
 pub(crate) use sweep::{is_below_saturation, sweep_while};
-
-#[doc(hidden)]
-pub use crate::compat::search::*;

@@ -39,6 +39,3 @@ pub use stores::target::{
 };
 pub use stores::targets;
 pub use stores::zookeeper::client::Zookeeper;
-
-#[doc(hidden)]
-pub use crate::compat::target::*;

@@ -19,14 +19,7 @@ pub trait Evidence: fmt::Debug {
     fn phases(&self) -> Vec<(String, TimeWindow)>;
 
     /// Whether the data of a shorter last window is separate from that of its neighbours.
-    fn has_separate_data(&self, within: TimeWindow) -> bool {
-        #[expect(deprecated, reason = "earlier implementations override this method")]
-        self.tells_apart(within)
-    }
-
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `has_separate_data`")]
-    fn tells_apart(&self, _within: TimeWindow) -> bool {
+    fn has_separate_data(&self, _within: TimeWindow) -> bool {
         true
     }
 

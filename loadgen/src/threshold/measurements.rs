@@ -284,10 +284,6 @@ impl Evidence for Measurements {
         self.phases.clone()
     }
 
-    fn tells_apart(&self, within: TimeWindow) -> bool {
-        self.has_separate_data(within)
-    }
-
     fn has_separate_data(&self, within: TimeWindow) -> bool {
         self.slices.is_empty() || self.slices.iter().any(|slice| slice.begins_in(within))
     }

@@ -54,6 +54,3 @@ pub use recorded::{evidence, evidence_for};
 pub(crate) use recorded::{evidence_with_windows, results};
 pub use reports::quantity;
 pub use reports::statistics::BEYOND_MIN;
-
-#[doc(hidden)]
-pub use crate::compat::threshold::*;

@@ -39,8 +39,6 @@ pub mod arguments;
 pub mod builtin;
 pub mod call;
 pub mod command;
-#[doc(hidden)]
-pub mod compat;
 pub mod declared;
 pub mod echo;
 pub mod endpoints;

@@ -15,8 +15,6 @@ mod causes;
 mod cells;
 mod check_name;
 #[cfg(feature = "runs")]
-mod compat;
-#[cfg(feature = "runs")]
 pub mod cost;
 #[cfg(feature = "runs")]
 pub mod detail;

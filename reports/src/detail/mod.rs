@@ -19,9 +19,6 @@ pub use witness_context::{Operation, WitnessContext};
 use record::hlog::{HlogProblem, IntervalLog};
 use record::{Event, HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
 
-#[doc(hidden)]
-pub use crate::compat::detail::*;
-
 /// Page content that comes from the large files.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Detail {

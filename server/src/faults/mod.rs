@@ -69,9 +69,6 @@ use crate::run::Machine;
 use clock::FaultyClock;
 use disk::FaultyDisk;
 
-#[doc(hidden)]
-pub use crate::compat::faults::*;
-
 /// A command, written as one JSON object per line.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

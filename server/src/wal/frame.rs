@@ -32,8 +32,6 @@ use crate::raft::{HardState, Index, Io, NodeId, Position};
 
 use super::record;
 use super::shape::Shape;
-#[doc(hidden)]
-pub use crate::compat::frame::*;
 
 /// Number of a frame, starting at 1, without gaps across all segments of a log.
 pub type Lsn = u64;

@@ -47,9 +47,6 @@ use super::witness::seconds;
 /// With fewer samples, a check without a violation is inconclusive. A cluster of three nodes has this many in half a second.
 pub const SAMPLES_MIN: usize = 30;
 
-#[doc(hidden)]
-pub use crate::compat::invariants::*;
-
 /// Checks the invariants of one cluster, sample by sample.
 pub struct Invariants(Vec<Box<dyn Monitor + Send>>);
 

@@ -326,21 +326,6 @@ impl ClusterError {
     }
 }
 
-/// The error for a caller of the released API, to which a late start by a store file is [`ClusterError::Crashed`].
-pub fn released_error(error: ClusterError) -> ClusterError {
-    let ClusterError::Spawn { node, source, .. } = &error else {
-        return error;
-    };
-    let crash = LateStart::behind(source).map(|late| ClusterError::Crashed {
-        surroundings: false,
-        node: node.clone(),
-        what: late.what(),
-        log: late.log.clone(),
-        tail: late.tail.clone(),
-    });
-    crash.unwrap_or(error)
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::ExitStatusExt;
@@ -358,15 +343,6 @@ mod tests {
         };
         assert!(!ended(5).is_crash());
         assert!(ended(6).is_crash() && ended(101).is_crash());
-    }
-
-    #[test]
-    fn a_late_start_has_its_released_variant() {
-        let late = ClusterError::from(LateStart::default().of("n2".to_owned(), "etcd".to_owned()));
-        let message = late.to_string();
-        let released = released_error(late);
-        assert!(matches!(released, ClusterError::Crashed { .. }) && released.is_crash());
-        assert_eq!(released.to_string(), message);
     }
 
     #[test]

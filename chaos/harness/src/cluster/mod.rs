@@ -62,7 +62,7 @@ pub(crate) use crate::node::{SharedPid, free_bytes, remove};
 pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
 pub use earlier_disks::DiskError;
-pub use error::{ClusterError, released_error};
+pub use error::ClusterError;
 pub(crate) use hosts::PeerRoundTrip;
 pub use hosts::{HostTiming, Hosts};
 pub use links::{Link, link_names, still_open};

@@ -147,7 +147,7 @@ impl NodeProcess {
 
     /// Waits until the node responds.
     pub async fn ready(&mut self) -> Result<(), ClusterError> {
-        self.wait_until_ready().await.map_err(super::released_error)
+        self.wait_until_ready().await
     }
 
     /// Like [`NodeProcess::ready`], with an error that tells a late start from a crash.

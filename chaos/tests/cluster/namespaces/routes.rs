@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use chaos::proxy::{CutMode, FaultProxy, Stream, Toxic, ToxicKind};
+use harness::proxy::{CutMode, FaultProxy, Stream, Toxic, ToxicKind};
 use hosts::sockets::SocketKind;
 use proxy::netns::{Keeper, Refusals};
 use proxy::network::{LinkState, Network, Route};

@@ -47,11 +47,7 @@ impl RunData {
         let verdicts = parts.iter().map(verdict).collect();
         let latencies = latencies(&mut parts);
         let ended = parts.iter().map(|(_, part)| part.last_operation_end).max()?;
-        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         let merged = RunData {
-            begins,
-            ended,
-            log: latencies.clone(),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
             latencies,

@@ -129,9 +129,6 @@ pub struct Totals {
     pub ok_in_time: u64,
     /// Length and start of the longest period of the load in which operations were pending and none was answered.
     pub longest_stall: (Nanos, Nanos),
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `longest_stall`")]
-    pub longest_silence: (Nanos, Nanos),
     /// Results by interval.
     pub intervals: Vec<Interval>,
     /// Histograms of the intervals that [`Recorder::close_intervals`] has not returned.
@@ -334,13 +331,11 @@ impl Recorder {
         );
         let latency_totals = LatencyTotals::new(self.aggregates, self.pacer, self.queue, ess_ratios);
         let longest_stall = self.stall.finish(load_end);
-        #[expect(deprecated, reason = "fills in the earlier name of a field")]
         Totals {
             planned: self.planned,
             counts: self.counts,
             ok_in_time: latency_totals.ok_in_time(),
             longest_stall,
-            longest_silence: longest_stall,
             all: latency_totals.headline(),
             lag: latency_totals.lag(),
             summary: latency_totals.summary(),

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use hosts::proc::{machine_time, process_cpu, steal_share};
-use record::hlog::IntervalLog;
 use record::{EndpointLoad, Load, LoadPhase, Nanos};
 
 use super::driver::{Baseline, Driver};
@@ -58,11 +57,7 @@ impl Driver {
         if events_sent.is_err() {
             return Err(LoadError::OutputBehind);
         }
-        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         Ok(RunData {
-            begins: self.begins,
-            ended,
-            log: IntervalLog::empty(written.latencies.start),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
             latencies: written.latencies,

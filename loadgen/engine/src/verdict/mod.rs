@@ -54,8 +54,6 @@ use record::{LoadVerdict, Nanos, Percentiles};
 
 use crate::clock::nanos;
 
-#[doc(hidden)]
-pub use crate::compat::verdict::*;
 pub use crate::run_data::Stall;
 pub use background_load::OTHERS_SHARE_MAX;
 pub use steadiness::{

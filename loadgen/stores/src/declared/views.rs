@@ -43,10 +43,6 @@ macro_rules! view {
                 $has_leader
             }
 
-            fn elects(&self) -> bool {
-                $has_leader
-            }
-
             fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
                 self.view().files(plan, node)
             }

@@ -136,10 +136,6 @@ impl Launch for Echo {
         false
     }
 
-    fn elects(&self) -> bool {
-        self.has_leader()
-    }
-
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
         let port = plan.seats[node].ports[0];
         NodeCommand {

@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use super::RpcStatus;
 use crate::call::Call;
-use crate::compat::codec_error;
+use crate::wire::text_errors::codec_error;
 
 /// What a node is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]

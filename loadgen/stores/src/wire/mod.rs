@@ -24,6 +24,7 @@ mod pipeline;
 mod refusal;
 mod response;
 mod socket;
+pub(crate) mod text_errors;
 mod tls_check;
 mod tokens;
 

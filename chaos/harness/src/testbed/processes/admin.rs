@@ -1,7 +1,6 @@
 //! Connects the [operator](engine::operator) of the reference store to real nodes.
 
 use std::convert::Infallible;
-use std::ops::DerefMut;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -131,7 +130,7 @@ fn within<T>(timeout: Duration, request: T) -> tonic::Request<T> {
     request
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// The operator of the reference store.
     pub(super) fn operator(&self) -> Operator {
         self.addresses.update(&self.cluster);

@@ -6,7 +6,6 @@
 //! damaged data may have copied it, so a later exit of it is neither excused nor a crash.
 
 use std::io;
-use std::ops::DerefMut;
 use std::path::Path;
 use std::pin::pin;
 
@@ -37,7 +36,7 @@ pub(super) struct DamagedNode {
     is_tainted: bool,
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// Kills the targets, and damages a file of each.
     pub(super) async fn damage_files(&mut self, kind: DamageKind, injection: &mut Injection<'_>) -> Result {
         self.tend_damaged_nodes().await;

@@ -1,6 +1,5 @@
 //! Injects and heals a fault on all its links together, and has it proven meanwhile.
 
-use std::ops::DerefMut;
 use std::vec;
 
 use futures_util::future::join_all;
@@ -21,7 +20,7 @@ pub(super) struct ActiveLinkFault {
     proof: probe::Proof,
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     pub(super) async fn change_links(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
         let mut changes = links::changes(&self.cluster, injection.number, fault, injection.nodes);
         if changes.is_empty() {

@@ -1,12 +1,10 @@
 //! Precautions with external nodes, which only the command of their owner restarts.
 
-use std::ops::DerefMut;
-
 use super::Processes;
 use crate::cluster::{Cluster, NodeProcess};
 use crate::testbed::Result;
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// Before a member is ended: waits until those that were restarted have joined the cluster, unless a fault may keep them from that.
     pub(super) async fn confirm_restarts(&mut self) -> Result {
         let is_undisturbed = self.links.is_empty() && self.cluster.nodes().iter().all(NodeProcess::runs);

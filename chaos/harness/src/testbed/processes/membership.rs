@@ -2,8 +2,6 @@
 //!
 //! This happens in the background, so that other faults can coincide with the changes.
 
-use std::ops::DerefMut;
-
 use engine::operator::Guest;
 use reports::record::Evidence;
 use tokio::sync::oneshot;
@@ -20,7 +18,7 @@ pub(super) struct JoiningNode {
     result: JoinHandle<Guest>,
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// Starts a new node, which then joins the cluster as a voter.
     pub(super) async fn join(&mut self) -> Result<JoiningNode, ClusterError> {
         let node = self.cluster.start_newcomer().await?;

@@ -26,7 +26,6 @@ mod upgrade;
 mod user_commands;
 
 use std::collections::BTreeMap;
-use std::ops::DerefMut;
 use std::time::Duration;
 
 use loadgen::RunClock;
@@ -60,9 +59,9 @@ use user_commands::NamedNodes;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A running cluster and the faults that are in force on it. `C` owns or borrows the cluster.
-pub(crate) struct Processes<C = Box<Cluster>> {
-    cluster: C,
+/// A running cluster and the faults that are in force on it.
+pub(crate) struct Processes {
+    cluster: Cluster,
     /// The monitor has no samples until the load begins.
     monitor: Monitor,
     _guard: Option<MonitorGuard>,
@@ -74,8 +73,6 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     errors: RunErrors,
     /// Whether the nodes must not run again.
     is_held: bool,
-    /// Whether waiting takes note of crashes. If not, they are left for the owner of the cluster.
-    notices_crashes: bool,
     /// External nodes that were restarted, and have not been seen in their cluster since.
     restarted: Vec<usize>,
     proofs: Proofs,
@@ -100,32 +97,15 @@ pub(crate) struct Processes<C = Box<Cluster>> {
 impl Processes {
     /// A testbed for a cluster that was just started. The run ends early when `interrupt` becomes true.
     fn new(cluster: Cluster, interrupt: watch::Receiver<bool>) -> Processes {
-        let monitor = Monitor::of(cluster.nodes().len(), Box::new(|_| {}));
         Processes {
-            notices_crashes: true,
-            ..Processes::without_cluster(monitor, RunClock::start(), interrupt)
-                .with_cluster(Box::new(cluster))
-        }
-    }
-}
-
-impl Processes<()> {
-    /// A testbed without faults that still needs [a cluster](Processes::with_cluster).
-    pub(crate) fn without_cluster(
-        monitor: Monitor,
-        clock: RunClock,
-        interrupt: watch::Receiver<bool>,
-    ) -> Processes<()> {
-        Processes {
-            cluster: (),
-            monitor,
+            monitor: Monitor::of(cluster.nodes().len(), Box::new(|_| {})),
+            cluster,
             _guard: None,
             host_monitor: None,
-            clock,
+            clock: RunClock::start(),
             interrupt,
             errors: RunErrors::default(),
             is_held: false,
-            notices_crashes: false,
             restarted: Vec::new(),
             proofs: Proofs::default(),
             burst_watch: None,
@@ -142,40 +122,7 @@ impl Processes<()> {
             user_commands: BTreeMap::new(),
         }
     }
-}
 
-impl<C> Processes<C> {
-    /// Replaces the handle of the cluster, and keeps the faults that are in force.
-    pub(crate) fn with_cluster<D>(self, cluster: D) -> Processes<D> {
-        Processes {
-            cluster,
-            monitor: self.monitor,
-            _guard: self._guard,
-            host_monitor: self.host_monitor,
-            clock: self.clock,
-            interrupt: self.interrupt,
-            errors: self.errors,
-            is_held: self.is_held,
-            notices_crashes: self.notices_crashes,
-            restarted: self.restarted,
-            proofs: self.proofs,
-            burst_watch: self.burst_watch,
-            disks: self.disks,
-            clocks: self.clocks,
-            copies: self.copies,
-            joining_nodes: self.joining_nodes,
-            removals: self.removals,
-            damaged: self.damaged,
-            restored: self.restored,
-            traced: self.traced,
-            addresses: self.addresses,
-            links: self.links,
-            user_commands: self.user_commands,
-        }
-    }
-}
-
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
     /// Records full disks that hold data of nodes.
     fn check_free_space(&mut self) {
         if self.cluster.hosts().is_none() {
@@ -230,7 +177,7 @@ pub(crate) async fn wait_for_interrupt(interrupt: &mut watch::Receiver<bool>) {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
+impl Testbed for Processes {
     fn monitor(&self) -> &Monitor {
         &self.monitor
     }
@@ -258,11 +205,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
                 () = sleep_until(time.min(next_check)) => {}
             }
             self.poll_breakpoints().await;
-            if self.notices_crashes {
-                self.check_for_crashes();
-                self.tend_removals();
-                self.tend_damaged_nodes().await;
-            }
+            self.check_for_crashes();
+            self.tend_removals();
+            self.tend_damaged_nodes().await;
             if self.cluster.is_external() && self.errors.first_outage().is_some() {
                 return false;
             }

@@ -1,7 +1,6 @@
 //! Runs the commands of the fault `command`, and waits for their effect.
 
 use std::io::{Read, Seek, SeekFrom};
-use std::ops::DerefMut;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -44,7 +43,7 @@ impl NamedNodes {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     pub(super) async fn run_and_prove(
         &mut self,
         call: CommandCall<'_>,

@@ -4,8 +4,8 @@ use super::login::{self, Answer};
 use super::packet::{self, Packet};
 use super::transaction::{Progress, Transaction};
 use super::{Galera, deadlock, statement};
-use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step};
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The code of the error for a key that exists already.

@@ -13,8 +13,8 @@ use super::authentication::Authentication;
 use super::message;
 use super::statement::{ABOUT_SESSION, SHOW_WARNINGS, Statement};
 use crate::call::Call;
-use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The codes with which a server refuses a login: for its user, its host or its encryption, and for its password.

@@ -3,9 +3,9 @@
 use super::Redis;
 use super::resp::{Resp, command};
 use crate::call::Call;
-use crate::compat::with_text_error;
 use crate::outcome::Answer;
 use crate::target::{Acquisition, BoxFuture, LockClient, LockError, LockOptions, Target};
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Connection, NewCodec, Received, Request};
 
 /// A script, to learn the holder at the same moment.

@@ -11,8 +11,8 @@ use hosts::security::{Secret, split_login};
 use super::cluster;
 use super::status::StatusQuery;
 use crate::call::Call;
-use crate::compat::with_text_error;
 use crate::target::Malformed;
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.

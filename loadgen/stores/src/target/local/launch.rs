@@ -27,13 +27,6 @@ pub trait Launch: fmt::Debug + Send + Sync {
 
     /// Whether the cluster has a leader, which every node must know before the cluster is ready.
     fn has_leader(&self) -> bool {
-        #[expect(deprecated, reason = "earlier implementations override this method")]
-        self.elects()
-    }
-
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.0", note = "use `has_leader`")]
-    fn elects(&self) -> bool {
         true
     }
 

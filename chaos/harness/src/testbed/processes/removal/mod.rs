@@ -5,7 +5,6 @@
 
 mod attempt;
 
-use std::ops::DerefMut;
 use std::time::Duration;
 
 use record::requests::Act;
@@ -66,7 +65,7 @@ impl Removal {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// See [`Testbed::remove_original`](crate::testbed::Testbed::remove_original).
     pub(super) fn begin_removal(&mut self, via: Option<usize>, injection: &Injection<'_>) {
         let Some(&node) = injection.nodes.first() else {

@@ -1,7 +1,5 @@
 //! Breakpoints: a tracer holds its node at an operation on a file, until a fault has been injected.
 
-use std::ops::DerefMut;
-
 use tracer::{CrashPoint, Moment, Request, RuleId};
 
 use super::{Processes, Traced};
@@ -29,7 +27,7 @@ impl Traced {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     pub(in crate::testbed::processes) async fn add_breakpoint(
         &mut self,
         id: usize,

@@ -1,7 +1,5 @@
 //! Clock faults. The proof is that the node has read the changed clock, or for a jump that it would have.
 
-use std::ops::DerefMut;
-
 use tracer::{Request, Skew};
 
 use super::{Processes, listed};
@@ -9,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::syntax::{Drift, Jump};
 use crate::testbed::{Injection, Result, Testbed};
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     pub(in crate::testbed::processes) async fn add_skew(
         &mut self,
         jump: Jump,

@@ -4,7 +4,6 @@
 //! to come up. A process that runs on after a failed sync knows of the error, and is held to all that it acknowledges. The next process
 //! does not, and may build on pages that only the cache has: once those are lost, the node counts as damaged.
 
-use std::ops::DerefMut;
 use std::time::{Duration, Instant};
 
 use record::Nanos;
@@ -34,7 +33,7 @@ fn fails_calls(rule: &Rule) -> bool {
     !matches!(rule.action, Action::Stall | Action::Slow { .. })
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     fn on_disk_error(&self) -> OnDiskError {
         self.cluster
             .kind()

@@ -8,7 +8,6 @@ mod disks;
 mod power;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::DerefMut;
 
 use futures_util::future::join_all;
 use record::Nanos;
@@ -36,7 +35,7 @@ pub(super) struct Traced {
     late_exits: BTreeMap<usize, Nanos>,
 }
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     /// Sends a request to the tracers of these nodes at once.
     fn ask_tracers<F: Fn(usize) -> Request>(
         &self,

@@ -1,6 +1,5 @@
 //! Power cuts: the nodes are killed, and their tracers undo what was not durable.
 
-use std::ops::DerefMut;
 use std::time::{Duration, Instant};
 
 use tracer::{Action, Model, Operation, Request, Rule, RuleId};
@@ -14,7 +13,7 @@ use crate::testbed::{Deviation, Injection, PowerCut, Result, Testbed};
 const SYNC_WAIT_MAX: Duration = Duration::from_millis(200);
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
 
-impl<C: DerefMut<Target = Cluster>> Processes<C> {
+impl Processes {
     pub(in crate::testbed::processes) async fn cut_traced_power(
         &mut self,
         torn: bool,

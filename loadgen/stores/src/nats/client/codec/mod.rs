@@ -18,7 +18,7 @@ use super::jetstream::{
 };
 use super::message::{Message, publish};
 use crate::call::Call;
-use crate::compat::with_text_error;
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of an error after which a write was certainly not executed. Its value says why.

@@ -10,8 +10,8 @@ use super::errors::{self, BAD_VERSION, NO_NODE, OK};
 use super::message::{self, Answer, Message, PARENT};
 use super::operation::{NO_VERSION, Next, Operation};
 use super::srvr::Srvr;
-use crate::compat::with_text_error;
 use crate::target::Malformed;
+use crate::wire::text_errors::with_text_error;
 use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 
 /// The state of a session.

@@ -1,28 +1,28 @@
-//! Holds services, methods, field numbers and enum values. `.ci/public_api/wire.py` writes the same lines for a release.
+//! Holds the services, methods, field numbers and enum values of the gRPC interfaces to their list.
 
 use std::collections::BTreeSet;
 
 use prost::Message;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
-use crate::{entries, read, releases};
-
 #[test]
-fn every_released_service_and_field_is_still_there() {
-    let present = present();
-    for release in releases() {
-        let file = release.join("wire.txt");
-        let released = read(&file);
-        assert!(entries(&released).count() > 100, "{}", file.display());
-        let missing: Vec<&str> = entries(&released)
-            .filter(|line| !present.contains(*line))
-            .collect();
-        assert!(
-            missing.is_empty(),
-            "of {}, these are gone or changed: {missing:#?}",
-            file.display()
-        );
-    }
+fn every_service_and_field_is_as_it_was_listed() {
+    let lines = include_str!("wire.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'));
+    let (listed, present) = (BTreeSet::from_iter(lines.map(str::to_owned)), present());
+    let lines =
+        |these: &BTreeSet<String>, others| Vec::from_iter(these.difference(others).cloned()).join("\n");
+    assert!(
+        listed.is_subset(&present),
+        "these are gone or changed:\n{}",
+        lines(&listed, &present)
+    );
+    assert!(
+        present.is_subset(&listed),
+        "add these to proto/tests/wire.txt:\n{}",
+        lines(&present, &listed)
+    );
 }
 
 fn present() -> BTreeSet<String> {

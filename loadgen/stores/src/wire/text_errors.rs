@@ -1,21 +1,6 @@
-//! Keeps the API that earlier releases had on the types of this package.
+//! Joins the methods of a codec whose errors are texts with those whose errors are typed.
 
-use crate::store::Feature;
 use crate::wire::CodecError;
-
-/// The `Fault` of `chaos`, which this package cannot name.
-pub trait NeedsFeature {
-    /// The feature that a store needs for this fault.
-    fn needed_feature(self) -> Option<Feature>;
-}
-
-#[doc(hidden)]
-impl Feature {
-    #[deprecated(since = "0.2.0", note = "use `Fault::needs`")]
-    pub fn needed_for(action: impl NeedsFeature) -> Option<Feature> {
-        action.needed_feature()
-    }
-}
 
 /// Classifies the error of a codec that has only the methods with errors as text. By their contract, a text that names one of these
 /// options means that the node is reachable, and refuses this client.

@@ -1,3 +1,0 @@
-//! The command line of `chaos`.
-
-pub use harness::cli::main;

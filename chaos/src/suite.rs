@@ -1,3 +1,0 @@
-//! Aggregates the runs of a suite.
-
-pub use harness::suite::{Collection, Ended};
