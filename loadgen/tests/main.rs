@@ -13,6 +13,7 @@ mod compare;
 mod compare_gates;
 mod export;
 mod export_commands;
+mod failover;
 mod limits;
 mod operations;
 mod option_files;

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use record::OutcomeKind;
 use tokio::time::timeout;
 
 use super::{NodeStatus, Shard, Target};
 use crate::call::Call;
+use crate::outcome::Disposition;
 use crate::wire::{
     Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, Method, NewCodec, Options,
-    Reply, Request, Security, Tokens,
+    Reply, Request, RpcStatus, Security, Tokens,
 };
 
 /// A connection that speaks the protocol of the target, gRPC or another one.
@@ -40,6 +42,7 @@ impl NodeConnection {
         let more_status = more_status
             .map(|codec| Connection::with_codec(address, options.clone(), security.clone(), codec));
         let wire = if has_codec {
+            let store = Arc::clone(target);
             let (target, renewal) = (Arc::clone(target), security.renewal.clone());
             let codec = NewCodec::new(move || {
                 // The token file may have been rotated.
@@ -48,6 +51,7 @@ impl NodeConnection {
                 let codec = target.codec(renewed.as_deref().or(credential.as_deref()));
                 codec.expect("a target always speaks the same protocol")
             });
+            let codec = codec.replaced_after(move |status| turns_away(&*store, status));
             Connection::with_codec(address, options, security, codec)
         } else if let Some(renewal) = security.renewal.clone() {
             let store = Arc::clone(target);
@@ -190,6 +194,19 @@ impl NodeConnection {
     }
 }
 
+/// Whether an error may send the client to another node, and does not say to which. That node may be at the same address by now.
+pub(crate) fn turns_away(target: &dyn Target, error: &RpcStatus) -> bool {
+    let names_node = || {
+        let redirect = target.sharding().and_then(|sharding| sharding.redirect(error));
+        redirect.is_some() || target.leader_hint(error) != (None, None)
+    };
+    match target.disposition(error) {
+        Disposition::Redirect | Disposition::Elsewhere => !names_node(),
+        // Replicas have more ways to refuse than a client knows: a standby of PostgreSQL calls a serializable transaction not supported.
+        other => other == Disposition::Ambiguous(OutcomeKind::Unlabelled),
+    }
+}
+
 /// Appends the encoded gRPC request of an operation.
 pub fn encode(target: &dyn Target, call: &Call, serializable: bool, body: &mut Vec<u8>) {
     target.encode(call, body);
@@ -200,4 +217,19 @@ pub fn encode(target: &dyn Target, call: &Call, serializable: bool, body: &mut V
 
 fn request(call: &Call, serializable: bool) -> Request {
     Request::of(call, serializable && !call.is_write())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::redis::client::Redis;
+
+    #[test]
+    fn a_node_that_names_another_one_or_serves_keeps_its_connection() {
+        let of = |message| turns_away(&Redis::REDIS, &RpcStatus::of_store(message));
+        assert!(of("READONLY") && of("NOREPLICAS") && of("ERR Error running script: -READONLY"));
+        assert!(!of("BUSY") && !of("OOM"));
+        let moved = RpcStatus::of_store("MOVED to a:1").with_field("slot", "7");
+        assert!(!turns_away(&Redis::REDIS, &moved.with_field("address", "a:1")));
+    }
 }

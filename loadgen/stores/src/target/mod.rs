@@ -31,6 +31,7 @@ use crate::outcome::{Answer, Disposition, Obstacle};
 use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
+pub(crate) use connection::turns_away;
 pub use connection::{NodeConnection, encode};
 pub use local::{
     Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,

@@ -202,16 +202,31 @@ pub trait Codec: fmt::Debug + Send {
 
 /// Creates the codec of a new connection.
 #[derive(Clone)]
-pub struct NewCodec(Arc<dyn Fn() -> Box<dyn Codec> + Send + Sync>);
+pub struct NewCodec {
+    create: Arc<dyn Fn() -> Box<dyn Codec> + Send + Sync>,
+    pub(super) turns_away: Arc<dyn Fn(&RpcStatus) -> bool + Send + Sync>,
+}
 
 impl NewCodec {
     /// Each connection calls `create` once.
     pub fn new(create: impl Fn() -> Box<dyn Codec> + Send + Sync + 'static) -> NewCodec {
-        NewCodec(Arc::new(create))
+        NewCodec {
+            create: Arc::new(create),
+            turns_away: Arc::new(|_| false),
+        }
+    }
+
+    /// The errors for which `turns_away` holds end the [`Tenure`](super::Tenure) of a socket.
+    pub(crate) fn replaced_after(
+        self,
+        turns_away: impl Fn(&RpcStatus) -> bool + Send + Sync + 'static,
+    ) -> NewCodec {
+        let turns_away = Arc::new(turns_away);
+        NewCodec { turns_away, ..self }
     }
 
     pub(super) fn create(&self) -> Box<dyn Codec> {
-        (self.0)()
+        (self.create)()
     }
 }
 

@@ -21,6 +21,7 @@ use super::keep_alive::{Action, KeepAlive};
 use super::machine::Machine;
 use super::pipeline::Pipeline;
 use super::socket::{Preamble, Socket};
+use super::tenure::Tenure;
 use super::tokens::{Lease, Tokens};
 use super::{Answer, CallError, Carrier, Completion, Completions, ConnectRefusal, Method, Options, Security};
 use crate::call::Call;
@@ -31,7 +32,7 @@ const READ_BYTES: usize = 128 << 10;
 /// Time limit of the reads after a failed write. On a connection that was reset, they end at once.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A connection that is opened on first use, and again after it was lost. Clones share it.
+/// A connection that is opened on first use, and again after it was lost or its node has turned the client away. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Connection {
     shared: Arc<Shared>,
@@ -58,6 +59,9 @@ struct State {
     task: Option<Waker>,
     /// No new calls will use this link.
     closing: bool,
+    tenure: Tenure,
+    /// `None` for gRPC.
+    codec: Option<NewCodec>,
     refusal: Option<ConnectRefusal>,
     lease: Option<Lease>,
 }
@@ -244,6 +248,8 @@ impl Connection {
             machine: shared.machine(),
             task: None,
             closing: false,
+            tenure: Tenure::begin(),
+            codec: shared.codec.clone(),
             refusal: None,
             lease: None,
         })));
@@ -361,7 +367,7 @@ impl Link {
 
 impl State {
     fn is_spent(&self) -> bool {
-        self.closing || self.machine.is_spent()
+        self.closing || self.tenure.is_over() || self.machine.is_spent()
     }
 
     /// Accepts no more calls, and closes the link once it is idle.
@@ -543,11 +549,18 @@ fn receive(link: &Link, bytes: &[u8], at: Instant) -> io::Result<()> {
     let State {
         machine,
         closing,
+        tenure,
+        codec,
         lease,
         ..
     } = &mut *state;
     let mut ended = |reply: Reply, mut result: Result<Answer, CallError>| {
         *closing |= lease.as_ref().is_some_and(|lease| lease.has_ended(&mut result));
+        if let (Some(codec), Err(CallError::Status(status))) = (&*codec, &result)
+            && (codec.turns_away)(status)
+        {
+            tenure.turn_away();
+        }
         reply.send(result, at);
     };
     if bytes.is_empty() {

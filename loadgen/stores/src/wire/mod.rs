@@ -24,6 +24,7 @@ mod pipeline;
 mod refusal;
 mod response;
 mod socket;
+mod tenure;
 mod tls_check;
 mod tokens;
 
@@ -39,6 +40,7 @@ pub use connection::{CallId, Connection, Reply};
 pub use hosts::security::wire::{Security, WireSecurityError};
 pub use refusal::ConnectRefusal;
 pub(crate) use socket::{Preamble, Socket};
+pub(crate) use tenure::Tenure;
 pub use tls_check::speaks_tls;
 pub use tokens::Login;
 pub(crate) use tokens::Tokens;

@@ -5,7 +5,7 @@ use super::resp::{Resp, command};
 use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::outcome::Answer;
-use crate::target::{Acquisition, BoxFuture, LockClient, LockError, LockOptions, Target};
+use crate::target::{Acquisition, BoxFuture, LockClient, LockError, LockOptions, Target, turns_away};
 use crate::wire::{Codec, CodecError, Connection, NewCodec, Received, Request};
 
 /// A script, to learn the holder at the same moment.
@@ -66,7 +66,7 @@ impl Locks {
             address,
             options.wire(),
             options.security.clone(),
-            codec,
+            codec.replaced_after(|status| turns_away(&Redis::REDIS, status)),
         ))
     }
 

@@ -11,8 +11,10 @@ use super::{MISSING, Report, Returned};
 use crate::store::connect::{DirectConnection, DirectError};
 use crate::store::settings::unquoted;
 use crate::target::transactions::{decode_list, encode_element};
-use crate::target::{BoxFuture, Lists, Malformed, Target, TransactionClient, TransactionError, value_text};
-use crate::wire::{Codec, Security};
+use crate::target::{
+    BoxFuture, Lists, Malformed, Target, TransactionClient, TransactionError, turns_away, value_text,
+};
+use crate::wire::{Codec, Security, Tenure};
 
 /// The setting for the isolation level of transactions.
 pub(crate) const ISOLATION: &str = "isolation";
@@ -100,6 +102,8 @@ pub(crate) struct Transactions<D: Dialect> {
     security: Security,
     /// A connection without an open transaction.
     idle: Option<DirectConnection<D::Session>>,
+    /// That of the latest connection.
+    tenure: Tenure,
 }
 
 impl<D: Dialect> TransactionClient for Transactions<D> {
@@ -110,14 +114,16 @@ impl<D: Dialect> TransactionClient for Transactions<D> {
     ) -> BoxFuture<'a, Result<Lists, TransactionError>> {
         Box::pin(async move {
             // If this future is dropped, so is the connection, and the server rolls back.
-            let mut open = match self.idle.take() {
+            let mut open = match self.idle.take().filter(|_| !self.tenure.is_over()) {
                 Some(connection) => Open {
                     dialect: &self.dialect,
                     connection,
                 },
-                None => Open::connect(&self.dialect, &self.address, &self.security)
-                    .await
-                    .map_err(|error| TransactionError::Failed(error.to_string()))?,
+                None => {
+                    self.tenure = Tenure::begin();
+                    let open = Open::connect(&self.dialect, &self.address, &self.security).await;
+                    open.map_err(|error| TransactionError::Failed(error.to_string()))?
+                }
             };
             let mut result = open.transact(steps, may_commit).await;
             if code_of(&result).is_some_and(|code| MISSING.contains(&code)) && !*may_commit {
@@ -127,7 +133,10 @@ impl<D: Dialect> TransactionClient for Transactions<D> {
                     Err(error) => Err(error),
                 };
             }
-            if let Err(DirectError::Store(_)) = result {
+            if let Err(DirectError::Store(status)) = &result {
+                if turns_away(&self.dialect, status) {
+                    self.tenure.turn_away();
+                }
                 let is_rolled_back = open.ask(ROLLBACK).await.is_ok();
                 let doubt = match code_of(&result).filter(|_| *may_commit) {
                     Some(code) => open.doubt_of_rollback(code, steps).await,
@@ -163,6 +172,7 @@ impl<D: Dialect> Transactions<D> {
             address: address.to_owned(),
             security: security.clone(),
             idle: None,
+            tenure: Tenure::begin(),
         }
     }
 }
