@@ -68,6 +68,13 @@ pub(super) async fn take_over(
     let Some(prefix) = keys.own_prefix() else {
         return Ok(None);
     };
+    if let Some(Surveyed { following, .. }) = run.surveyed {
+        let warning = following.note.as_ref().map(|note| format!("warning: {note}"));
+        for what in following.news.clone().into_iter().chain(warning) {
+            (run.on_event)(RunEvent::Host { what });
+        }
+        testbed.errors().notes.extend(following.note.clone());
+    }
     let (abort, mut interrupt) = (testbed.errors().abort.clone(), run.interrupt.clone());
     let (cluster, service) = (testbed.cluster(), testbed.service());
     let checks = async {

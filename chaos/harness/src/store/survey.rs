@@ -8,7 +8,7 @@ use std::time::Duration;
 use record::format::plural;
 use stores::builtin::variants;
 use stores::store::{Contact, Survey, Topology};
-use stores::target::{ClusterView, Installed, NodeStatus, Shard, Target};
+use stores::target::{ClusterView, Installed, NodeStatus, Remarks, Shard, Target};
 use tokio::time::timeout;
 
 use super::{Access, NodeOptions, Settings, Store, StoreKind};
@@ -39,6 +39,8 @@ pub(crate) struct Surveyed {
     pub(crate) settings: Settings,
     /// How many connections the load may open to each node; 0 if its protocol needs no more than two.
     pub(crate) connections: usize,
+    /// Whether the client follows a service that names the leader, such as Sentinel.
+    pub(crate) following: Remarks,
 }
 
 /// What a run brings to the cluster.
@@ -65,7 +67,7 @@ pub(crate) async fn survey(
     mut access: Access,
     visitor: &Visitor<'_>,
 ) -> Result<Surveyed, String> {
-    let (kind, client) = connect(presumed, &access, access.url.addresses(), visitor).await?;
+    let (kind, client, following) = connect(presumed, &access, access.url.addresses(), visitor).await?;
     let settings = access.all_settings();
     let contact = Contact {
         address: "",
@@ -164,6 +166,7 @@ pub(crate) async fn survey(
         client,
         addresses,
         software,
+        following,
     })
 }
 
@@ -173,7 +176,7 @@ async fn connect(
     access: &Access,
     addresses: &[String],
     visitor: &Visitor<'_>,
-) -> Result<(Arc<dyn StoreKind>, Arc<dyn Target>), String> {
+) -> Result<(Arc<dyn StoreKind>, Arc<dyn Target>, Remarks), String> {
     let command = vec![visitor.executable.to_string_lossy().into_owned()];
     let options = NodeOptions {
         command,
@@ -185,8 +188,10 @@ async fn connect(
     let client = access.client(Settings::new())?;
     let view = ClusterView::of_endpoints(addresses, Installed::new(visitor.executable.to_owned(), None));
     let client = client.for_cluster(&view).unwrap_or(client);
+    let service = client.find_leader_service(addresses, &access.security).await?;
+    let client = service.client.unwrap_or(client);
     client.start_client(visitor.timeout).await?;
-    Ok((kind, client))
+    Ok((kind, client, service.remarks))
 }
 
 async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result<Node, String> {

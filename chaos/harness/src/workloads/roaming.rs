@@ -1,8 +1,11 @@
 //! What the clients of all workloads share: a connection to each node, and random choices of their own.
 
+use std::sync::Arc;
+
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use stores::target::Target;
 
 use crate::testbed::Service;
 
@@ -22,6 +25,10 @@ pub(super) struct Roaming<C> {
     /// The position in `nodes` of each node of the cluster, if it takes clients.
     positions: Vec<Option<usize>>,
     at: usize,
+    target: Arc<dyn Target>,
+    endpoints: Vec<String>,
+    /// The position of the leader that a service such as Sentinel has named last.
+    named: Option<usize>,
 }
 
 impl<C> Roaming<C> {
@@ -37,6 +44,13 @@ impl<C> Roaming<C> {
                 .map(|node| service.position_for_clients(node))
                 .collect(),
             at: client as usize % service.for_clients.len(),
+            target: Arc::clone(&service.target),
+            endpoints: service
+                .for_clients
+                .iter()
+                .map(|node| node.endpoint.clone())
+                .collect(),
+            named: None,
         }
     }
 
@@ -67,8 +81,18 @@ impl<C> Roaming<C> {
         self.at = (self.at + 1) % self.nodes.len();
     }
 
-    pub(super) fn move_at_random(&mut self, rng: &mut ChaCha8Rng) {
-        self.at = rng.random_range(0..self.nodes.len());
+    /// Moves to a random node with this probability. A client that is told who leads moves whenever that changes, and only then, as a
+    /// driver does. Returns whether it has chosen a node.
+    pub(super) fn roam(&mut self, probability: f64, rng: &mut ChaCha8Rng) -> bool {
+        let leader = self.target.named_leader();
+        let next = match leader.and_then(|leader| self.endpoints.iter().position(|one| one == leader)) {
+            Some(named) => (self.named.replace(named) != Some(named)).then_some(named),
+            None => rng
+                .random_bool(probability)
+                .then(|| rng.random_range(0..self.nodes.len())),
+        };
+        self.at = next.unwrap_or(self.at);
+        next.is_some()
     }
 }
 

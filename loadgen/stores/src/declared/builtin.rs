@@ -96,7 +96,7 @@ mod tests {
         );
         assert_eq!(
             wrong.unwrap_err(),
-            "the client `redis` has no setting `save` (a.yaml:5); it has wait, db, ask-sentinels"
+            "the client `redis` has no setting `save` (a.yaml:5); it has wait, db, ask-sentinels, sentinels, sentinel-user, sentinel-password"
         );
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hosts::security::client::Security;
 use record::Operation;
 use storefile::{StoreFile, model};
 
@@ -13,8 +14,8 @@ use crate::call::Call;
 use crate::outcome::{Disposition, Obstacle};
 use crate::store::{Settings, Topology};
 use crate::target::{
-    BoxFuture, ClientBreak, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, RangeClient,
-    RangeOptions, Reply, Sharding, Target, TransactionClient, TransactionOptions,
+    BoxFuture, ClientBreak, ClusterView, Launch, LeaderService, LockClient, LockOptions, Malformed,
+    NodeStatus, RangeClient, RangeOptions, Reply, Sharding, Target, TransactionClient, TransactionOptions,
 };
 use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
 
@@ -111,6 +112,21 @@ impl Target for Declared {
 
     fn named_leader(&self) -> Option<&str> {
         self.client.named_leader()
+    }
+
+    fn find_leader_service<'a>(
+        &'a self,
+        addresses: &'a [String],
+        security: &'a Security,
+    ) -> BoxFuture<'a, Result<LeaderService, String>> {
+        Box::pin(async move {
+            let found = self.client.find_leader_service(addresses, security).await?;
+            Ok(found.within(|client| Declared {
+                file: self.file,
+                launch: self.launch.clone(),
+                client,
+            }))
+        })
     }
 
     fn restart_client(&self) -> BoxFuture<'_, bool> {

@@ -63,7 +63,7 @@ pub(super) fn advice(given: &str) -> Option<&'static str> {
     let given = given.to_ascii_lowercase();
     if given.contains("sentinel") {
         Some(
-            "Sentinel is not asked: list the primary and its replicas, as in redis://a:6379,b:6379, and the client finds the primary",
+            "list the primary and its replicas, as in redis://a:6379,b:6379: the client finds the primary, and a drill their Sentinels",
         )
     } else if given.contains("unix") || given.contains("socket") {
         Some("Unix sockets are not supported: name the host and its TCP port")

@@ -10,6 +10,7 @@ mod calls;
 mod cluster_view;
 mod connection;
 pub(crate) mod crc16;
+mod leader_service;
 mod local;
 mod locks;
 pub(crate) mod protobuf;
@@ -23,6 +24,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hosts::security::client::Security;
 use record::{Operation, OutcomeKind};
 use thiserror::Error;
 
@@ -33,6 +35,8 @@ use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub(crate) use connection::turns_away;
 pub use connection::{NodeConnection, encode};
+#[doc(hidden)]
+pub use leader_service::{LeaderService, Remarks};
 pub use local::{
     Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,
     LocalCluster, LocalError, LocalNode, LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder,
@@ -205,6 +209,16 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     #[doc(hidden)]
     fn named_leader(&self) -> Option<&str> {
         None
+    }
+
+    /// Looks for such a service beside the running nodes at these addresses. Fails if the settings demand one that cannot be asked.
+    #[doc(hidden)]
+    fn find_leader_service<'a>(
+        &'a self,
+        _addresses: &'a [String],
+        _security: &'a Security,
+    ) -> BoxFuture<'a, Result<LeaderService, String>> {
+        Box::pin(std::future::ready(Ok(LeaderService::default())))
     }
 
     /// Whether the errors of followers name the address of the leader: see [`Target::leader_hint`].

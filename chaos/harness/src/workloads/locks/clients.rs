@@ -137,9 +137,7 @@ impl Client {
         for attempt in 1_u64.. {
             sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
             self.make_due_requests().await;
-            if rng.random_bool(ROAMING) {
-                self.nodes.move_at_random(&mut rng);
-            }
+            self.nodes.roam(ROAMING, &mut rng);
             let name = self.keys.name(format!(
                 "whitewater-lock-{}",
                 rng.random_range(0..locks.names.value)

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use engine::clock::nanos;
 use loadgen::RunClock;
-use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use record::EventKind;
 use record::transaction::{Step, TransactionEvent};
@@ -132,10 +131,7 @@ impl Client {
                         self.nodes.move_to(leader);
                     }
                 }
-                At::Any if rng.random_bool(ROAMING) => {
-                    self.nodes.move_at_random(&mut rng);
-                    self.errors_left = 0;
-                }
+                At::Any if self.nodes.roam(ROAMING, &mut rng) => self.errors_left = 0,
                 At::Any => {}
             }
             let steps = self.shared().generator.next();

@@ -24,6 +24,13 @@ impl Connection {
         let body = self.0.ask(|codec, out| codec.send(words, out)).await?;
         Value::parse(&body).map(read).map_err(failed)
     }
+
+    /// Waits for the next message of a subscription, and reads it with `read`.
+    pub(crate) async fn message<T>(&mut self, read: impl FnOnce(Value<'_>) -> T) -> Result<T, String> {
+        // To the codec, it is the answer to a command that is never sent.
+        let body = self.0.ask(|codec, _| codec.send(&[], &mut Vec::new())).await?;
+        Value::parse(&body).map(read).map_err(failed)
+    }
 }
 
 impl Ping for Connection {

@@ -7,15 +7,17 @@
 //! * There is no index and no term: they are 0 and absent.
 //! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
 //!   is unknown, because it is not taken back.
-//! * With `ask-sentinels`, an operation goes first to the primary that the Sentinels name (`discovery.rs`).
+//! * An operation goes first to the primary that the Sentinels name (`following.rs`): with `ask-sentinels` in a cluster that was started
+//!   here, and in a drill whenever there are any (`sentinels.rs`).
 //!
 //! `?db=N` selects a database. Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
 mod cluster;
 pub(super) mod connection;
-mod discovery;
+mod following;
 mod locks;
 pub mod resp;
+mod sentinels;
 mod status;
 mod transactions;
 
@@ -23,22 +25,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hosts::security::client::Security;
 use record::OutcomeKind;
 use storefile::StoreFile;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
+use crate::store::as_client;
 use crate::target::{
-    BoxFuture, ClusterView, Launch, LockClient, LockOptions, Malformed, NodeStatus, Reply, Sharding, Target,
-    TransactionClient, TransactionOptions, value_text,
+    BoxFuture, ClusterView, Launch, LeaderService, LockClient, LockOptions, Malformed, NodeStatus, Reply,
+    Sharding, Target, TransactionClient, TransactionOptions, value_text,
 };
 use crate::wire::{Codec, RpcStatus};
-use discovery::Discovery;
+use following::{Following, Servers};
 use resp::{Resp, Value};
+use sentinels::Sentinels;
 
 /// The settings that belong to clients.
 const WAIT: &str = "wait";
-const ASK_SENTINELS: &str = "ask-sentinels";
 pub(super) const DB: &str = "db";
 
 /// The targets `redis://` and `valkey://`.
@@ -51,9 +55,9 @@ pub struct Redis {
     db: u32,
     /// Whether each operation follows `ASKING`.
     is_asking: bool,
-    asks_sentinels: bool,
+    sentinels: Sentinels,
     /// Set if it asks them, once the cluster has its addresses.
-    discovery: Option<Arc<Discovery>>,
+    following: Option<Arc<Following>>,
     /// All settings, for a local cluster.
     pub(crate) settings: BTreeMap<String, String>,
 }
@@ -76,8 +80,8 @@ impl Redis {
             wait: None,
             db: 0,
             is_asking: false,
-            asks_sentinels: false,
-            discovery: None,
+            sentinels: Sentinels::UNSTATED,
+            following: None,
             settings: BTreeMap::new(),
         }
     }
@@ -96,28 +100,42 @@ impl Target for Redis {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[WAIT, DB, ASK_SENTINELS]
+        &[
+            WAIT,
+            DB,
+            sentinels::ASK,
+            sentinels::ADDRESSES,
+            sentinels::USER,
+            sentinels::PASSWORD,
+        ]
     }
 
     fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
         // Only a cluster that was started here has a folder.
-        if !self.asks_sentinels || cluster.folder.is_none() {
+        if self.sentinels.are_asked != Some(true) || cluster.folder.is_none() {
             return None;
         }
-        Some(Arc::new(Redis {
-            discovery: Some(Arc::new(Discovery::new(cluster))),
-            ..self.clone()
-        }))
+        Some(Arc::new(self.following(Following::of_started(cluster))))
+    }
+
+    fn find_leader_service<'a>(
+        &'a self,
+        addresses: &'a [String],
+        security: &'a Security,
+    ) -> BoxFuture<'a, Result<LeaderService, String>> {
+        Box::pin(async {
+            let (addresses, security) = (addresses.to_vec(), as_client(security));
+            let found = self.sentinels.find(Servers { addresses, security }).await?;
+            Ok(found.within(|following| self.following(following)))
+        })
     }
 
     fn start_client(&self, _timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
-            match &self.discovery {
-                Some(discovery) => discovery.start(),
-                None if self.asks_sentinels => {
-                    return Err(format!(
-                        "`{ASK_SENTINELS}` needs the Sentinels that `chaos` starts; leave it out for a cluster that is running"
-                    ));
+            match &self.following {
+                Some(following) => following.start(),
+                None if self.sentinels.are_asked == Some(true) => {
+                    return Err("Sentinels are only asked in a drill, and in a cluster that `chaos` starts; leave out their settings".to_owned());
                 }
                 None => {}
             }
@@ -126,7 +144,7 @@ impl Target for Redis {
     }
 
     fn named_leader(&self) -> Option<&str> {
-        self.discovery.as_ref()?.primary()
+        self.following.as_ref()?.primary()
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
@@ -228,20 +246,22 @@ impl Redis {
             db.parse()
                 .map_err(|_| format!("`{db}` is no database: expected a number, as in redis://host:6379/2"))
         });
-        let asks_sentinels = match settings.get(ASK_SENTINELS).map(String::as_str) {
-            None | Some("no" | "false") => false,
-            Some("yes" | "true") => true,
-            Some(other) => return Err(format!("`{ASK_SENTINELS}={other}`: expected yes or no")),
-        };
         Ok(Redis {
             kind: self.kind,
             wait: wait.transpose()?,
             db: db?,
             is_asking: false,
-            asks_sentinels,
-            discovery: None,
+            sentinels: Sentinels::of(settings)?,
+            following: None,
             settings: settings.clone(),
         })
+    }
+
+    fn following(&self, following: Following) -> Redis {
+        Redis {
+            following: Some(Arc::new(following)),
+            ..self.clone()
+        }
     }
 
     /// The store file of Redis or Valkey.
