@@ -1,48 +1,50 @@
-//! `chaos drill` on real servers with TLS and a password, as a user without privileges. `servers.sh` starts them as their owner would.
+//! `chaos drill` on real servers with TLS and a password, as a user without privileges.
+//!
+//! `servers.sh` starts them nearly full, and every test has their owner beside it: an application (`owner.sh`) that must lose nothing and be
+//! refused nothing that the fault does not explain. The tests whose names begin with `redis` are part of `.ci/run`, so they stay short.
 
 use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use reports::record::CheckStatus;
+use reports::record::{CheckStatus, Event, EventKind};
 
 use crate::runs::{Scratch, assert_judged_alike, faults, printed};
 
 const NOBODY: u32 = 65534;
 const PASSWORD: &str = "only-for-tests";
-/// `drill ARGUMENT…` and `keys`, which prints how many keys the servers of Redis have.
-const FUNCTIONS: &str = r#"
-drill() { ./chaos drill "$URL" --allow-faults --out run "$@"; }
-keys() { echo "keys: $(for port in $P1 $P2 $P3; do ./cli "$port" dbsize; done | xargs)"; }
-"#;
+const FILES: [(&str, &str); 5] = [
+    ("servers.sh", include_str!("servers.sh")),
+    ("owner.sh", include_str!("owner.sh")),
+    ("drill.sh", include_str!("drill.sh")),
+    ("tools.py", include_str!("tools.py")),
+    (
+        "cluster.yaml",
+        include_str!("../../../examples/stores/redis-cluster/redis-cluster.yaml"),
+    ),
+];
 
-/// Runs a script beside the servers of a store. It has to end with this exit code, and to leave the password nowhere.
+/// Runs a script beside the servers of a set-up. It has to end with this exit code, to leave the password nowhere, and the owner unharmed.
 #[track_caller]
-fn beside(store: &str, code: i32, script: &str) -> (Scratch, String) {
+fn beside(set_up: &str, code: i32, script: &str) -> (Scratch, String) {
     let scratch = Scratch::new();
     let folder = scratch.folder.path();
-    // The user may be unable to enter the checkout.
+    // The user may be unable to enter the checkout, which may also have a newer server than the system.
     fs::copy(env!("CARGO_BIN_EXE_chaos"), folder.join("chaos")).unwrap();
-    if store == "nats" {
+    for server in ["nats-server", "etcd"] {
         let path = std::env::var_os("PATH").unwrap();
-        let mut servers = std::env::split_paths(&path).map(|directory| directory.join("nats-server"));
-        fs::copy(
-            servers.find(|server| server.is_file()).unwrap(),
-            folder.join("nats-server"),
-        )
-        .unwrap();
+        let mut found = std::env::split_paths(&path).map(|directory| directory.join(server));
+        if let Some(file) = found.find(|file| server.starts_with(set_up) && file.is_file()) {
+            fs::copy(file, folder.join(server)).unwrap();
+        }
     }
-    fs::write(folder.join("servers.sh"), include_str!("servers.sh")).unwrap();
-    fs::write(
-        folder.join("cluster.yaml"),
-        include_str!("../../../examples/stores/redis-cluster/redis-cluster.yaml"),
-    )
-    .unwrap();
-    let script = format!("{FUNCTIONS}trap '! grep -rs \"$PASSWORD\" run' EXIT\n{script}");
+    for (name, text) in FILES {
+        fs::write(folder.join(name), text).unwrap();
+    }
     let mut command = Command::new("bash");
     command
-        .args(["servers.sh", store, &script])
+        .args(["servers.sh", set_up, script])
         .current_dir(folder)
         .stdin(Stdio::null());
     command
@@ -71,24 +73,79 @@ fn assert_passed(scratch: &Scratch, checks: &[&str]) {
     }
 }
 
+#[track_caller]
+fn assert_says(printed: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(printed.contains(part), "{part}: {printed}");
+    }
+}
+
 #[test]
 #[ignore = "needs redis-server"]
-fn redis_loses_writes_in_a_failover_by_sentinel_and_keeps_no_key_of_the_drill() {
-    let script = "./cli $P1 set mine 1\ndrill --pause 12s -- ./cli $P4 sentinel failover main\nkeys";
-    let (scratch, printed) = beside("redis", 0, script);
+fn redis_is_followed_through_a_failover_by_the_sentinels_that_it_names() {
+    let script = "drill --pause 9s -- ./fault ./cli $P4 sentinel failover main; leaves 0";
+    let (scratch, printed) = beside("redis; sentinels $PASSWORD", 0, script);
     assert_eq!(scratch.status_of("lost_writes"), CheckStatus::NotPromised);
+    assert_says(&printed, &["3 Sentinels at localhost:", "the failover from n1"]);
+    // The old primary takes writes for eight seconds or more, so only a Sentinel can lead a client away from it sooner.
+    let history = fs::read_to_string(scratch.out().join("history.jsonl")).unwrap();
+    let events = history.lines().flat_map(serde_json::from_str::<Event>);
+    let mut elsewhere = events.filter(|event| event.node.as_deref().is_some_and(|node| node != "n1"));
+    let first = elsewhere.find(|event| event.kind == EventKind::Ok).unwrap();
     assert!(
-        printed.contains("the failover from n1") && printed.contains("keys: 1 1 1"),
+        first.time < faults(&scratch)[0].injecting + 8_000_000_000,
         "{printed}"
     );
 }
 
 #[test]
 #[ignore = "needs redis-server"]
-fn redis_fails_a_drill_by_hand_in_which_its_data_is_flushed() {
-    let script = "set -m\n./chaos drill \"$URL\" --allow-faults --out run &\n\
-                  until [ \"$(./cli $P1 dbsize)\" -gt 100 ]; do sleep 0.1; done\n./cli $P1 flushall\n\
-                  until [ \"$(./cli $P1 dbsize)\" -gt 20 ]; do sleep 0.1; done\nkill -INT $!\nwait $!";
+fn sentinels_with_a_password_of_their_own_are_followed_or_noted() {
+    let script = "drill --duration 2s | grep 'note.*Sentinels, but none can be asked.*WRONGPASS'
+        URL=\"$URL&sentinels=localhost:$P5\" refused 'no Sentinel can be asked'
+        URL=\"$URL&sentinel-password=$PASSWORD-too\"
+        drill --duration 2s
+        URL=\"$URL&sentinels=localhost:$P5\" drill --duration 2s";
+    let (_, printed) = beside("redis; sentinels $PASSWORD-too", 0, script);
+    assert_says(&printed, &["by 3 Sentinels", "by 1 Sentinel at"]);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_name_that_moves_is_followed_on_redis() {
+    let script = "drill --transactions --locks --pause 6s --recovers-within 20s -- ./fault ./move; leaves 0";
+    let (scratch, _) = beside("redis; name_that_moves", 0, script);
+    assert_passed(&scratch, &["isolation", "mutual_exclusion"]);
+}
+
+/// The old primary closes its connections, but is back as a standby before the name has moved.
+#[test]
+#[ignore = "needs postgresql"]
+fn a_name_that_moves_is_followed_on_postgres() {
+    let script = "drill --transactions --pause 8s --recovers-within 30s -- ./fault ./move; leaves 0";
+    assert_passed(
+        &beside("postgres 28; name_that_moves", 0, script).0,
+        &["isolation"],
+    );
+}
+
+#[test]
+#[ignore = "needs mariadb-server"]
+fn a_name_that_moves_is_followed_on_mariadb() {
+    let script = "drill --transactions --pause 6s --recovers-within 20s -- ./fault ./move; leaves 0";
+    assert_passed(
+        &beside("mariadb 28; name_that_moves", 0, script).0,
+        &["isolation"],
+    );
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn redis_fails_a_drill_by_hand_in_which_its_keys_are_lost() {
+    let script = "begin
+        ./cli $P1 eval \"for _, key in ipairs(redis.call('KEYS', 'whitewater*')) do redis.call('DEL', key) end\" 0
+        until [ \"$(./left)\" -gt 20 ] || ! kill -0 $!; do sleep 0.1; done
+        kill -INT $! || true; wait $!";
     let (scratch, _) = beside("redis", 1, script);
     assert_eq!(scratch.status_of("lost_writes"), CheckStatus::Violation);
 }
@@ -96,63 +153,20 @@ fn redis_fails_a_drill_by_hand_in_which_its_data_is_flushed() {
 #[test]
 #[ignore = "needs redis-server"]
 fn redis_is_not_blamed_for_a_replica_that_the_command_has_ended_for_good() {
-    let (scratch, printed) = beside(
-        "redis",
-        0,
-        "drill --pause 3s -- ./cli {follower.port} shutdown nosave",
-    );
+    let script = "drill --pause 3s -- sh -c 'echo $0 >ended; ./cli $0 shutdown nosave' {follower.port}";
+    let (scratch, printed) = beside("redis", 0, script);
     assert_passed(&scratch, &[]);
-    assert!(printed.contains("had stopped answering"), "{printed}");
+    assert_says(&printed, &["had stopped answering"]);
 }
 
 #[test]
 #[ignore = "needs redis-server"]
 fn redis_is_not_blamed_for_a_command_that_hangs_which_is_healed_and_not_replayed_without_consent() {
-    let script = "drill --timeout 1s --heal 'touch healed' -- sleep 600 || test $? = 5\nrm healed\nkeys\n\
-                  ./chaos run run/scenario.yaml --target \"$URL\" --out again";
+    let script = "drill --timeout 1s --heal 'touch healed' -- sleep 600 || test $? = 5; rm healed; leaves 0
+        ./chaos run run/scenario.yaml --target \"$URL\" --out again";
     let (scratch, printed) = beside("redis", 2, script);
-    for part in [
-        "was killed after its `timeout`",
-        "keys: 0 0 0",
-        "add --allow-faults",
-    ] {
-        assert!(printed.contains(part), "{part}: {printed}");
-    }
+    assert_says(&printed, &["after its `timeout`", "add --allow-faults"]);
     assert!(!scratch.folder.path().join("healed").exists());
-}
-
-#[test]
-#[ignore = "needs postgresql"]
-fn synchronous_postgres_passes_switchovers_with_transactions() {
-    let script = "drill --transactions --strict --with synchronous_mode=true --times 2 --pause 6s -- \
-                  ./switchover {leader.number} {follower.number}";
-    let (scratch, _) = beside("postgres", 0, script);
-    assert_passed(&scratch, &["isolation"]);
-    assert_eq!(faults(&scratch).len(), 2);
-}
-
-#[test]
-#[ignore = "needs nats-server 2.10 or later"]
-fn newer_nats_passes_a_step_down() {
-    let script = "drill --pause 6s -- ./request '$JS.API.STREAM.LEADER.STEPDOWN.KV_whitewater'";
-    assert_passed(&beside("nats", 0, script).0, &[]);
-}
-
-#[test]
-#[ignore = "needs etcd-server and etcd-client"]
-fn etcd_passes_a_transfer_with_transactions_and_locks_as_a_user_with_few_rights() {
-    let script = "drill --transactions --locks --pause 6s -- sh -c './ctl move-leader $(./ctl member list | grep :$0 | cut -d, -f1)' \
-                  {follower.port}\ntest -z \"$(./ctl get '' --prefix --keys-only)\"";
-    assert_passed(&beside("etcd", 0, script).0, &["isolation", "mutual_exclusion"]);
-}
-
-#[test]
-#[ignore = "needs mariadb-server"]
-fn mariadb_keeps_no_row_of_a_drill_with_transactions() {
-    let script = "drill --transactions --duration 4s\n\
-                  test \"$(./sql 'SELECT (SELECT COUNT(*) FROM shop.whitewater) + COUNT(*) FROM shop.whitewater_lists')\" = 0";
-    let (scratch, _) = beside("galera", 0, script);
-    assert_eq!(scratch.status_of("isolation"), CheckStatus::Pass);
 }
 
 #[test]
@@ -169,26 +183,126 @@ fn a_drill_by_hand_says_if_it_has_seen_no_fault() {
 
 #[test]
 #[ignore = "needs redis-server"]
+fn the_owner_of_redis_is_unharmed() {
+    let script = "for port in $P1 $P2 $P3; do
+            ./cli $port acl setuser keeper on \">$PASSWORD\" '~whitewater*' +@all -del -unlink -getdel -@scripting
+        done
+        URL=${URL/:$PASSWORD/keeper:$PASSWORD} refused 'delete|NOPERM'; leaves 2
+        ./cli $P1 eval \"for _, key in ipairs(redis.call('KEYS', 'whitewater*')) do redis.call('DEL', key) end\" 0
+        every_ending --transactions --locks
+        ./cli $P1 config set maxmemory $(($(./cli $P1 info memory | grep -oP '^used_memory:\\K\\d+') + 500000))
+        for policy in noeviction volatile-lru allkeys-random; do
+            ./cli $P1 config set maxmemory-policy $policy
+            refused 'evict|memory' --pause 60s
+        done";
+    beside("redis", 0, script);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
+fn the_owner_of_a_cluster_of_redis_is_unharmed() {
+    let script =
+        "drill --pause 5s -- ./fault ./cli $P4 cluster failover; leaves 0; rm fault.began; every_ending";
+    beside("redis_cluster", 0, script);
+}
+
+#[test]
+#[ignore = "needs redis-server"]
 fn a_store_file_with_shards_and_a_password_passes_a_manual_failover() {
-    let script = "drill --token-file token --pause 5s -- ./cli {follower.port} cluster failover";
+    let script =
+        "echo $PASSWORD >token; URL=cluster.yaml@$(printf 127.0.0.1:%s, $P1 $P2 $P3 $P4 $P5)127.0.0.1:$P6
+        drill --token-file token --pause 5s -- ./fault ./cli {follower.port} cluster failover";
     let (scratch, _) = beside("redis_cluster", 0, script);
     assert_eq!(scratch.status_of("faults_effective"), CheckStatus::Pass);
 }
 
 #[test]
-#[ignore = "needs zookeeperd"]
-fn zookeeper_keeps_only_the_parent_of_the_keys() {
-    let script = "before=$(./znodes)\ndrill --duration 3s\ntest \"$(./znodes)\" = \"Node count: $((${before##* } + 1))\"";
-    beside("zookeeper", 0, script);
+#[ignore = "needs postgresql"]
+fn the_owner_of_postgres_is_unharmed_also_while_commits_wait_for_the_standby() {
+    let stall = "--pause 3s --heal \"pg_ctl -s -D pg2 -l pg2.log -o '-p $P2' start\" --for 12s -- ./fault pg_ctl -s -D pg2 stop";
+    let script = format!("refused 'room for only' --transactions; every_ending; drill {stall}");
+    beside("postgres 16", 0, &script);
+    let script = format!("every_ending --transactions; drill --transactions {stall}");
+    beside("postgres 28", 0, &script);
+}
+
+#[test]
+#[ignore = "needs postgresql"]
+fn the_owner_of_postgres_keeps_a_subscriber_to_all_tables() {
+    beside(
+        "postgres 16; subscriber",
+        0,
+        "refused 'publi(sh|cation)' --pause 1s",
+    );
+}
+
+#[test]
+#[ignore = "needs postgresql"]
+fn synchronous_postgres_passes_switchovers_with_transactions() {
+    let script = "drill --transactions --strict --with synchronous_mode=true --times 2 --pause 6s -- \
+                  ./fault ./switchover {leader.number} {follower.number}";
+    let (scratch, _) = beside("postgres 28", 0, script);
+    assert_passed(&scratch, &["isolation"]);
+    assert_eq!(faults(&scratch).len(), 2);
 }
 
 #[test]
 #[ignore = "needs postgresql"]
 fn postgres_may_lose_commits_that_it_does_not_flush_in_a_command_that_ends_it() {
-    let script = "psql -h \"$PWD\" -p $P1 -U owner postgres -c 'ALTER SYSTEM SET synchronous_commit = off' \
-                  -c 'ALTER SYSTEM SET wal_writer_delay = 3000' -c 'SELECT pg_reload_conf()'\nURL=${URL/,127.0.0.1:$P2/}\n\
-                  drill --pause 4s -- pg_ctl -D pg1 -l pg1.log -m immediate restart";
-    let (scratch, _) = beside("postgres", 0, script);
+    // The owner's own commits stay synchronous.
+    let set_up = "postgres 16; sed -i 's/^exec/PGOPTIONS=--synchronous_commit=on &/' sql";
+    let script = "./admin $P1 postgres -c 'ALTER SYSTEM SET synchronous_commit = off' -c 'ALTER SYSTEM SET wal_writer_delay = 3000' \
+                  -c 'SELECT pg_reload_conf()'
+        URL=${URL/,127.0.0.1:$P2/} drill --pause 4s -- ./fault pg_ctl -D pg1 -l pg1.log -m immediate restart";
+    let (scratch, _) = beside(set_up, 0, script);
     let facts = fs::read_to_string(scratch.out().join("facts.json")).unwrap();
     assert!(facts.contains("postgresql.synchronous_commit"));
+}
+
+#[test]
+#[ignore = "needs mariadb-server"]
+fn the_owner_of_mariadb_is_unharmed_also_by_a_user_who_may_write_to_the_replica() {
+    beside(
+        "mariadb 16",
+        0,
+        "refused 'room for only' --transactions; every_ending",
+    );
+    let script = "every_ending --transactions
+        URL=\"mariadb://admin:$PASSWORD@127.0.0.1:$P2,127.0.0.1:$P1/shop?${URL#*\\?}\" drill --transactions --duration 4s
+        test -z \"$(./admin $P2 'SELECT @@gtid_binlog_state' | grep -e -$P2-)\"";
+    let (scratch, _) = beside("mariadb 28", 0, script);
+    assert_eq!(scratch.status_of("isolation"), CheckStatus::Pass);
+}
+
+#[test]
+#[ignore = "needs nats-server 2.10 or later"]
+fn newer_nats_has_an_owner_who_is_unharmed() {
+    beside("nats", 0, "every_ending");
+}
+
+#[test]
+#[ignore = "needs nats-server 2.10 or later"]
+fn newer_nats_passes_a_step_down() {
+    let script = "drill --pause 6s -- ./request '$JS.API.STREAM.LEADER.STEPDOWN.KV_whitewater'; leaves 0";
+    assert_passed(&beside("nats", 0, script).0, &[]);
+}
+
+#[test]
+#[ignore = "needs etcd-server and etcd-client"]
+fn etcd_passes_a_transfer_with_transactions_and_locks_as_a_user_with_few_rights() {
+    let script = "drill --transactions --locks --pause 6s -- ./fault \
+                  sh -c './ctl move-leader $(./ctl member list | grep :$0 | cut -d, -f1)' {follower.port}; leaves 0";
+    assert_passed(&beside("etcd", 0, script).0, &["isolation", "mutual_exclusion"]);
+}
+
+#[test]
+#[ignore = "needs etcd-server and etcd-client"]
+fn etcd_has_an_owner_who_is_unharmed() {
+    beside("etcd", 0, "refused 'room for only' --pause 1h; every_ending");
+}
+
+#[test]
+#[ignore = "needs zookeeperd"]
+fn the_owner_of_zookeeper_is_unharmed() {
+    beside("zookeeper", 0, "every_ending");
 }
