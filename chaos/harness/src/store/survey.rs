@@ -21,8 +21,10 @@ const BALANCER_TRIES: usize = 8;
 /// The connections of the load to one node, at most and at least.
 const LOAD_CONNECTIONS_MAX: u64 = 8;
 const LOAD_CONNECTIONS_MIN: u64 = 2;
-/// Those of the observer, the gauge, the probes and the reads at single nodes, and abandoned ones.
-const OTHER_CONNECTIONS: u64 = 7;
+/// Those of the gauge, the probes and the reads at single nodes.
+const PROBE_CONNECTIONS: u64 = 5;
+/// That of the observer, and the one that replaces it.
+const OBSERVER_CONNECTIONS: u64 = 2;
 
 /// A running cluster, as it has described itself.
 #[derive(Debug, Clone)]
@@ -137,7 +139,9 @@ pub(crate) async fn survey(
     let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.clone()));
     access.variant = variant;
     if client.overlooks_closes() {
-        access.security = access.security.counting_abandoned();
+        access.security = access
+            .security
+            .with_connection_limit((connections + PROBE_CONNECTIONS + visitor.other_clients) as usize);
     }
     let client = match variant {
         Some(_) => connect(&store, &access, &addresses, visitor).await?.1,
@@ -275,7 +279,7 @@ fn load_connections(free: Option<u64>, other_clients: u64) -> Result<u64, String
     let Some(free) = free else {
         return Ok(LOAD_CONNECTIONS_MAX);
     };
-    let others = OTHER_CONNECTIONS + other_clients;
+    let others = PROBE_CONNECTIONS + OBSERVER_CONNECTIONS + other_clients;
     match (free - free.div_ceil(4)).saturating_sub(others) {
         left @ LOAD_CONNECTIONS_MIN.. => Ok(left.min(LOAD_CONNECTIONS_MAX)),
         _ => Err(format!(

@@ -24,10 +24,10 @@ leaves() {
     exit 96
 }
 
-# A drill ends by itself, one is interrupted, and one is killed. They are so short that one stall of a busy machine makes them inconclusive.
+# A drill ends by itself, one is interrupted, and one is killed.
 every_ending() {
-    drill --duration 3s "$@" || [ $? = 4 ]; leaves 0
-    begin "$@"; kill -INT $!; wait $! || [ $? = 4 ]; leaves 0
+    drill --duration 3s "$@"; leaves 0
+    begin "$@"; kill -INT $!; wait $!; leaves 0
     begin "$@"; kill -KILL $!; wait $! || true
     new_run
 }

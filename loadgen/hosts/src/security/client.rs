@@ -113,9 +113,9 @@ impl Security {
         self
     }
 
-    /// Lets the connections of all clones share one count of [abandoned](crate::sockets::Abandoned) ones. That is not serialized.
-    pub fn counting_abandoned(mut self) -> Security {
-        self.wire.abandoned = Some(crate::sockets::Abandoned::default());
+    /// Lets all clones share a limit of so many connections to each address. That is not serialized.
+    pub fn with_connection_limit(mut self, per_address: usize) -> Security {
+        self.wire.limit = Some(crate::sockets::ConnectionLimit::new(per_address));
         self
     }
 

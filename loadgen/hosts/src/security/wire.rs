@@ -32,7 +32,7 @@ pub struct Security {
     #[doc(hidden)]
     pub renewal: Option<Arc<Renewal>>,
     /// Set if a connection with an unanswered request still counts after its client has given up.
-    pub abandoned: Option<crate::sockets::Abandoned>,
+    pub limit: Option<crate::sockets::ConnectionLimit>,
     /// By address, the names of servers that are reached at other addresses than their own.
     server_names: BTreeMap<String, ServerName<'static>>,
 }

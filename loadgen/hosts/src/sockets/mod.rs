@@ -5,9 +5,9 @@
 //!
 //! Only finds processes of the same user, and IPv4 connections within this machine.
 
-mod abandoned;
 mod callers;
 mod kind;
+mod limit;
 mod listeners;
 mod ports;
 mod table;
@@ -20,9 +20,9 @@ use std::sync::{Mutex, PoisonError};
 
 use nix::sys::socket::AddressFamily;
 
-pub use abandoned::Abandoned;
 pub use callers::Callers;
 pub use kind::SocketKind;
+pub use limit::{ConnectionLimit, Place};
 pub use listeners::{Listener, listeners};
 pub use ports::{is_local, is_proxy, listening_process};
 pub use table::{Socket, open_sockets, tcp_sockets};

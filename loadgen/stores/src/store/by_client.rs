@@ -28,13 +28,13 @@ pub fn observe_by_client(
     let terms = Terms::default();
     let mut security = with_token(security, &|token| client.credential(token));
     // A status never waits for other sessions, and only a new connection shows that an address has moved.
-    let abandoned = security.abandoned.take();
+    let limit = security.limit.take();
     observe_each(nodes, |_, address| ClientObserver {
         kind: Arc::clone(kind),
         client: Arc::clone(client),
         address: address.to_owned(),
         security: security.clone(),
-        abandoned: abandoned.clone(),
+        limit: limit.clone(),
         connection: None,
         terms: terms.clone(),
     })
@@ -45,7 +45,7 @@ struct ClientObserver {
     client: Arc<dyn Target>,
     address: String,
     security: wire::Security,
-    abandoned: Option<hosts::sockets::Abandoned>,
+    limit: Option<hosts::sockets::ConnectionLimit>,
     /// With the time at which it was opened.
     connection: Option<(NodeConnection, Instant)>,
     terms: Terms,
@@ -76,8 +76,8 @@ impl Observer for ClientObserver {
 impl ClientObserver {
     fn read(&mut self, status: &[u8]) -> Option<NodeSample> {
         let NodeStatus { node, mut leader, .. } = self.client.probed(status).ok()?;
-        if let Some(abandoned) = &self.abandoned {
-            abandoned.leads_to(&self.address, &node);
+        if let Some(limit) = &self.limit {
+            limit.leads_to(&self.address, &node);
         }
         let shards = self
             .client

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use hosts::security::wire::ALPN_HTTP2;
-use hosts::sockets::Abandoned;
+use hosts::sockets::Place;
 use rustls::ClientConnection;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
@@ -27,17 +27,17 @@ const RECEIVE_BYTES: usize = 16 << 10;
 pub(crate) struct Socket {
     stream: TcpStream,
     tls: Option<Tls>,
-    /// Where the socket goes if it is dropped while it `is_awaiting`, with its address.
-    abandoned: Option<(Abandoned, String)>,
+    /// Set if connections are limited.
+    place: Option<Place>,
     /// Whether nothing was read since the last write.
     is_awaiting: bool,
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        if let Some((abandoned, address)) = self.abandoned.as_ref().filter(|_| self.is_awaiting) {
+        if let Some(place) = self.place.take().filter(|_| self.is_awaiting) {
             // If this fails, the socket is closed like any other.
-            let _ = abandoned.keep(address, &self.stream);
+            let _ = place.abandon(&self.stream);
         }
     }
 }
@@ -92,17 +92,18 @@ impl Socket {
         security: &Security,
         preamble: &mut impl Preamble,
     ) -> io::Result<Socket> {
-        let abandoned = security.abandoned.clone();
-        abandoned
-            .iter()
-            .try_for_each(|abandoned| abandoned.admit(address))?;
+        let place = security
+            .limit
+            .as_ref()
+            .map(|limit| limit.admit(address))
+            .transpose()?;
         let stream = TcpStream::connect(address).await?;
         // Only an optimization, so an error is ignored.
         let _ = stream.set_nodelay(true);
         let mut socket = Socket {
             stream,
             tls: None,
-            abandoned: abandoned.map(|abandoned| (abandoned, address.to_owned())),
+            place,
             is_awaiting: false,
         };
         if let Some(config) = &security.tls {
