@@ -47,16 +47,6 @@ impl Definition {
             .position(|entry| Port::parse(entry).name == name)
     }
 
-    /// The value of a setting: the given one, or else its default.
-    pub fn setting(&self, given: &crate::Settings, name: &str) -> Option<String> {
-        let default = || {
-            self.settings
-                .get(name)
-                .map(|default| hosts::variables::fill(default))
-        };
-        given.get(name).cloned().or_else(default)
-    }
-
     /// Whether each node has an IP address of its own.
     pub fn has_own_addresses(&self) -> bool {
         self.addresses.as_deref() == Some(&Addresses::PerNode) || !self.fixed_ports.is_empty()

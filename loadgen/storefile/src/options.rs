@@ -23,7 +23,17 @@ pub fn yaml_switch(text: &str) -> Option<bool> {
 }
 
 impl Definition {
-    /// All settings of the store: the given ones, and the defaults of the others. Fails if a name or a value is not allowed.
+    /// All settings of the store: the given ones, and the defaults of the others, with their variables replaced.
+    pub fn resolve(&self, given: &Settings) -> Settings {
+        let defaults = self
+            .settings
+            .iter()
+            .filter(|(name, _)| !given.contains_key(*name));
+        let defaults = defaults.map(|(name, default)| (name.clone(), hosts::variables::fill(default)));
+        defaults.chain(given.clone()).collect()
+    }
+
+    /// Like [`Self::resolve`], but fails if a name or a value is not allowed.
     pub fn settings_with(&self, given: &Settings) -> Result<Settings, String> {
         for (name, value) in given {
             if self.reserved.iter().any(|one| one.eq_ignore_ascii_case(name)) {
@@ -42,9 +52,7 @@ impl Definition {
                 ));
             }
         }
-        let defaults = self.settings.iter();
-        let defaults = defaults.map(|(name, value)| (name.clone(), value.value.clone()));
-        Ok(defaults.chain(given.clone()).collect())
+        Ok(self.resolve(given))
     }
 
     /// Whether `with` may have a setting of this name.

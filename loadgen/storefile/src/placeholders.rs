@@ -16,9 +16,9 @@ pub const ARGUMENTS: &str = "arguments";
 /// The values of the placeholders for one cluster. Nodes are counted from 0.
 #[derive(Debug, Clone)]
 pub struct Placeholders {
-    /// The file with the ports and lists, and the defaults of the settings.
+    /// The file with the ports and lists.
     pub file: &'static StoreFile,
-    /// The settings that were given.
+    /// All settings, with the defaults of those that were not given.
     pub settings: Settings,
     /// `{here}`.
     pub here: PathBuf,
@@ -63,7 +63,7 @@ impl Placeholders {
     pub fn without_nodes(file: &'static StoreFile, settings: &Settings) -> Placeholders {
         Placeholders {
             file,
-            settings: settings.clone(),
+            settings: file.resolve(settings),
             here: file.here().to_owned(),
             token: String::new(),
             nodes: Vec::new(),
@@ -104,7 +104,7 @@ impl Placeholders {
             return Some(lines.join("\n"));
         }
         if let Some(setting) = name.strip_prefix("with.") {
-            return self.file.setting(&self.settings, setting);
+            return self.settings.get(setting).cloned();
         }
         match name {
             "here" => return Some(self.here.display().to_string()),

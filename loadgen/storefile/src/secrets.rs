@@ -7,7 +7,7 @@ use crate::{Settings, StoreFile, template};
 
 impl StoreFile {
     /// Remembers the secrets among these settings and the file's variables, in each encoding, so that they are masked in what the store
-    /// says. A default is no secret: a run folder has a copy of the file.
+    /// says. A default without a variable is no secret: a run folder has a copy of the file.
     pub fn remember_secrets(&self, given: &Settings) {
         let headers = self.headers().filter(|(name, _)| is_secret(name));
         let in_logins = Vec::from_iter(
@@ -19,14 +19,12 @@ impl StoreFile {
             let name = encoding::split(placeholder).0;
             Some((name.to_owned(), std::env::var(name.strip_prefix("env.")?).ok()?))
         });
-        let settings = given.iter().filter(|(name, value)| {
+        let settings = self.resolve(given).into_iter().filter(|(name, value)| {
             self.settings
-                .get(*name)
-                .is_none_or(|default| default.value != **value)
+                .get(name)
+                .is_none_or(|default| default.value != *value)
         });
-        for (name, value) in
-            variables.chain(settings.map(|(name, value)| (format!("with.{name}"), value.clone())))
-        {
+        for (name, value) in variables.chain(settings.map(|(name, value)| (format!("with.{name}"), value))) {
             let login = in_logins.contains(&name.as_str()).then_some(value.as_str());
             for secret in secrets_of_setting(&name, &value).into_iter().chain(login) {
                 ENCODINGS

@@ -149,6 +149,30 @@ fn a_password_is_in_no_output_and_no_file_and_a_replay_asks_for_it() {
     assert!(assert_no_secret_below(scratch.folder.path()) > 20);
 }
 
+/// Only the right path takes writes, and only the right password starts a node. The name of its variable does not tell that it is a secret.
+#[test]
+fn defaults_from_the_environment_reach_the_nodes_and_the_load_but_not_the_record() {
+    let (inputs, scratch) = (Scratch::new(), Scratch::new());
+    let store = store()
+        .replace("PUT /{env.TINY_PATH}/", "PUT /{with.path}/")
+        .replace(
+            "password: none,",
+            "password: '{env.TINY_WORD}', path: '{env.TINY_PATH}',",
+        )
+        .write(inputs.folder.path());
+    let scenario =
+        inputs.write("name: short\nduration: 1s\nworkload: { rate: 50/s }\ncluster: { nodes: 1 }\n");
+    for line in [
+        format!("run {scenario} --target {store} --out run"),
+        format!("doctor {store} --nodes 1 --verbose --out doctor"),
+    ] {
+        let output = command(&scratch, &line).env("TINY_WORD", SECRET).output();
+        let printed = printed(&output.unwrap(), 0);
+        assert!(!has_secret(&printed), "{printed}");
+    }
+    assert!(assert_no_secret_below(scratch.folder.path()) > 5);
+}
+
 #[test]
 fn controls_show_and_keep_no_password_of_their_table() {
     let (inputs, scratch) = (Scratch::new(), Scratch::new());

@@ -42,11 +42,9 @@ pub fn guarantees(file: &'static StoreFile, setup: &Setup<'_>) -> Guarantees {
 
 /// Whether the settings, or their defaults, are those under `when`.
 fn fits(file: &StoreFile, setup: &Setup<'_>, when: &BTreeMap<String, Spanned<String>>) -> bool {
-    when.iter().all(|(name, wanted)| {
-        let default = || file.settings.get(name).map(|default| &default.value);
-        let value = setup.settings.get(name).or_else(default);
-        value.is_some_and(|value| is_same(value, wanted))
-    })
+    let settings = file.resolve(setup.settings);
+    when.iter()
+        .all(|(name, wanted)| settings.get(name).is_some_and(|value| is_same(value, wanted)))
 }
 
 /// The text for an entry of `isolation` without `says`.

@@ -13,7 +13,6 @@ use super::response::{Reader, Response};
 use super::rules::{self, PartError};
 use crate::call::Call;
 use crate::declared::answer::{Claim, Executed, NodeReport};
-use crate::store::Settings;
 use crate::wire::RpcStatus;
 
 /// What the last response of an exchange means.
@@ -58,11 +57,6 @@ pub(super) fn value_in_call(call: &Call, name: &str) -> Option<String> {
         ("expected", Call::Cas { expected, .. }) => expected.clone(),
         _ => None,
     }
-}
-
-/// The value of `{with.NAME}` or `{env.NAME}`.
-pub(super) fn value_of_setting(file: &StoreFile, settings: &Settings, name: &str) -> Option<String> {
-    hosts::variables::value(name).or_else(|| file.setting(settings, name.strip_prefix("with.")?))
 }
 
 /// An operation that has not ended.

@@ -10,9 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Purpose;
-use super::conversation::{
-    Answered, Conversation, Interpretation, exchange_of, value_in_call, value_of_setting,
-};
+use super::conversation::{Answered, Conversation, Interpretation, exchange_of, value_in_call};
 use super::request::Values;
 use super::response::{Reader, Response};
 use crate::call::Call;
@@ -138,7 +136,8 @@ pub async fn send_call(
             result,
         };
     };
-    let values = |name: &str| value_in_call(call, name).or_else(|| value_of_setting(file, settings, name));
+    let placeholders = storefile::Placeholders::without_nodes(file, settings);
+    let values = |name: &str| value_in_call(call, name).or_else(|| placeholders.value(0, name));
     send(
         file,
         exchange,
