@@ -2,8 +2,8 @@
 //!
 //! The name is the run's tag and the number of the operation that wrote the value; for preloaded records, it is the
 //! tag, `p` and the number of the key. The checksum is CRC-32C, which processors compute in hardware, in eight
-//! hexadecimal digits. It covers everything else, including the colons before it. Padding is cut from a block that is
-//! generated once.
+//! hexadecimal digits. It covers everything else, including the colons before it. Each value has random padding of its own, so
+//! values do not compress together any better than alone.
 //!
 //! This detects a value under the wrong key, and any burst of up to 32 damaged bits. It does not protect against
 //! deliberate changes. Writing into a large enough buffer does not allocate.
@@ -12,22 +12,19 @@ use super::random::{Random, Stream, mix_bits};
 
 /// Hexadecimal digits of the checksum.
 pub(super) const CHECKSUM_DIGITS: usize = 8;
-/// Size of the block from which padding is cut.
-const BLOCK_BYTES: usize = 1 << 16;
 /// Length of a cell with both random and repetitive text: long enough for a compressor to exploit, short enough for
 /// small values to contain both.
 const CELL_BYTES: usize = 64;
 /// The repetitive text.
 const FILLER: u8 = b'.';
-/// Letters of the random text: six bits per byte, because values are text.
-const LETTERS: &[u8; 64] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
 const HEX: &[u8; 16] = b"0123456789abcdef";
 
 /// Generates values.
 #[derive(Debug)]
 pub(super) struct ValueFormat {
     tag: String,
-    block: String,
+    entropy: f64,
+    random: Random,
 }
 
 impl ValueFormat {
@@ -35,7 +32,8 @@ impl ValueFormat {
     pub(super) fn new(tag: &str, entropy: f64, random: &Random) -> ValueFormat {
         ValueFormat {
             tag: tag.to_owned(),
-            block: block(entropy, random),
+            entropy,
+            random: random.clone(),
         }
     }
 
@@ -60,34 +58,49 @@ impl ValueFormat {
         buffer.push(':');
         buffer.push_str(key);
         buffer.push(':');
-        let length = size.saturating_sub(buffer.len() + CHECKSUM_DIGITS + 1);
-        let start = mix_bits(number) as usize % BLOCK_BYTES;
-        let mut checksum = crc32c::crc32c(buffer.as_bytes());
-        for piece in self.pieces(start, length) {
-            checksum = crc32c::crc32c_append(checksum, piece.as_bytes());
-        }
-        push_hex(buffer, checksum);
-        buffer.push(':');
-        for piece in self.pieces(start, length) {
-            buffer.push_str(piece);
-        }
+        let of_head = crc32c::crc32c(buffer.as_bytes());
+        let checksum_at = buffer.len();
+        let padding_at = checksum_at + CHECKSUM_DIGITS + 1;
+        let mut bytes = std::mem::take(buffer).into_bytes();
+        bytes.resize(size.max(padding_at), b':');
+        // Values of different kinds may have the same number, but not the same head.
+        let seed = mix_bits(self.random.word(Stream::Padding, number) ^ u64::from(of_head));
+        self.pad(&mut bytes[padding_at..], seed);
+        let checksum = crc32c::crc32c_append(of_head, &bytes[padding_at..]);
+        bytes[checksum_at..][..CHECKSUM_DIGITS].copy_from_slice(&hex(checksum));
+        *buffer = String::from_utf8(bytes).expect("only ASCII was added to a text");
         name
     }
 
-    /// A padding of `length` bytes that starts at `start` and wraps around.
-    fn pieces(&self, start: usize, length: usize) -> impl Iterator<Item = &str> {
-        let (mut at, mut left) = (start, length);
-        std::iter::from_fn(move || {
-            if left == 0 {
-                return None;
+    /// Fills `padding` with the text of this seed.
+    #[inline]
+    fn pad(&self, padding: &mut [u8], mut seed: u64) {
+        let (words, rest) = padding.as_chunks_mut();
+        for word in words {
+            *word = letters(mix_bits(seed));
+            seed = seed.wrapping_add(1);
+        }
+        rest.copy_from_slice(&letters(mix_bits(seed))[..rest.len()]);
+        if self.entropy < 1.0 {
+            // Rounded from the start of the padding, so that the total is exact.
+            let random_before = |at: usize| (at as f64 * self.entropy) as usize;
+            for (cell, at) in padding.chunks_mut(CELL_BYTES).zip((0..).step_by(CELL_BYTES)) {
+                let random = random_before(at + cell.len()) - random_before(at);
+                cell.iter_mut().skip(random).for_each(|byte| *byte = FILLER);
             }
-            let until = BLOCK_BYTES.min(at + left);
-            let piece = &self.block[at..until];
-            left -= piece.len();
-            at = 0;
-            Some(piece)
-        })
+        }
     }
+}
+
+/// Eight characters of `-0-9A-Z_a-z`, each from the low six bits of a byte, because values are text. All are computed at once, which is
+/// several times as fast as a table.
+#[inline]
+fn letters(word: u64) -> [u8; 8] {
+    const EACH: u64 = u64::from_le_bytes([1; 8]);
+    let ranks = word & (63 * EACH);
+    // One in each byte that has at least this rank. The factors below are the gaps in ASCII before these ranks.
+    let from = |rank: u64| ((ranks + (128 - rank) * EACH) >> 7) & EACH;
+    (ranks + b'-' as u64 * EACH + 2 * from(1) + 7 * from(11) + 4 * from(37) + from(38)).to_le_bytes()
 }
 
 /// The name of a value if it is intact and belongs to `key`.
@@ -105,31 +118,8 @@ pub(super) fn inspect<'a>(key: &str, value: &'a str) -> Option<&'a str> {
     (hex(checksum) == written).then(|| &value[..name])
 }
 
-fn block(entropy: f64, random: &Random) -> String {
-    let in_cell = CELL_BYTES as f64 * entropy;
-    let mut block = String::with_capacity(BLOCK_BYTES);
-    for cell in 0..BLOCK_BYTES / CELL_BYTES {
-        // Rounded per cell, so that the total is exact.
-        let letters = ((cell + 1) as f64 * in_cell) as usize - (cell as f64 * in_cell) as usize;
-        for at in 0..CELL_BYTES {
-            let word = random.word(Stream::Padding, block.len() as u64);
-            let byte = if at < letters {
-                LETTERS[(word >> 58) as usize]
-            } else {
-                FILLER
-            };
-            block.push(char::from(byte));
-        }
-    }
-    block
-}
-
 fn hex(number: u32) -> [u8; CHECKSUM_DIGITS] {
     std::array::from_fn(|at| HEX[(number >> (28 - 4 * at)) as usize & 15])
-}
-
-fn push_hex(buffer: &mut String, number: u32) {
-    buffer.push_str(std::str::from_utf8(&hex(number)).expect("hexadecimal digits are ASCII"));
 }
 
 /// Formats a number in decimal, at the end of `digits`.
@@ -159,9 +149,7 @@ mod tests {
     fn numbers_are_formatted_like_the_standard_library() {
         for number in [0, 1, 9, 10, 99, 100, 1_234_567_890, u64::MAX - 1, u64::MAX] {
             assert_eq!(decimal(number, &mut [0; 20]), number.to_string());
-            let mut buffer = String::new();
-            push_hex(&mut buffer, number as u32);
-            assert_eq!(buffer, format!("{:08x}", number as u32));
+            assert_eq!(hex(number as u32), format!("{:08x}", number as u32).as_bytes());
         }
     }
 
@@ -181,7 +169,7 @@ mod tests {
         let value_format = value_format(1.0);
         let mut buffer = String::from("left over");
         for number in [0, 7, 12_345_678_901] {
-            for size in [0, 18, 64, 255, 256, 1000, BLOCK_BYTES, 200_000, 1 << 20] {
+            for size in [0, 18, 64, 255, 256, 1000, 65_537, 200_000, 1 << 20] {
                 let name = value_format.write(&mut buffer, "p", number, "key-1", size);
                 let head = name + ":key-1:".len() + CHECKSUM_DIGITS + 1;
                 assert_eq!(buffer.len(), size.max(head));
@@ -277,6 +265,31 @@ mod tests {
             let letters = padding.bytes().filter(|byte| *byte != FILLER).count() as f64;
             let share = letters / padding.len() as f64;
             assert!((share - 0.5).abs() < 0.1, "{number}: {share}");
+        }
+    }
+
+    #[test]
+    fn each_six_bits_have_a_letter_of_their_own() {
+        let words =
+            (0..8_u8).map(|word| u64::from_le_bytes(std::array::from_fn(|at| 0xc0 | (8 * word + at as u8))));
+        let all = Vec::from_iter(words.flat_map(letters));
+        assert_eq!(
+            all,
+            b"-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz"
+        );
+    }
+
+    /// A compressor with a long window finds text that is repeated anywhere, as in a snapshot or a backup.
+    #[test]
+    fn no_padding_is_repeated_within_a_value_or_between_values() {
+        let (value_format, mut buffer) = (value_format(1.0), String::new());
+        let mut seen = std::collections::HashSet::new();
+        let small = (0..100).flat_map(|number| [("", number, 500), ("p", number, 500)]);
+        for (kind, number, size) in small.chain([("", 100, 100_000)]) {
+            let name = value_format.write(&mut buffer, kind, number, "k1", size);
+            for piece in buffer.as_bytes()[name + 13..].windows(10) {
+                assert!(seen.insert(piece.to_vec()), "{kind}{number}");
+            }
         }
     }
 }
