@@ -215,12 +215,13 @@ impl Session {
                 self.client.endpoints().into_iter().map(server).collect()
             }
         };
+        let clients = Watched::clients(&**self.client.target());
         move || {
             let servers = servers.into_iter().map(|(name, address, pid)| Watched {
                 pid,
                 ..Watched::server(name, &address)
             });
-            std::iter::once(Watched::this_process()).chain(servers).collect()
+            clients.into_iter().chain(servers).collect()
         }
     }
 

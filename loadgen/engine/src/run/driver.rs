@@ -100,6 +100,8 @@ pub(super) struct Driver {
 pub(super) struct Baseline {
     pub(super) at: Nanos,
     pub(super) cpu: Option<Nanos>,
+    /// The CPU time of each process of a client program.
+    pub(super) programs: Vec<(u32, Nanos)>,
     pub(super) endpoints: Vec<EndpointLoad>,
 }
 

@@ -312,9 +312,8 @@ pub async fn measure(
     Box::pin(async move {
         let mut stop = pin!(stop);
         let workload = checked_workload(&config, &client)?;
-        let usage = match (sampler, config.client_cores) {
-            (None, Some(_)) => cpu_usage(&client, clock).await,
-            // The CPU time of a process that does other work too says nothing about the generator.
+        let usage = match sampler {
+            None if needs_cpu_usage(&config, &client) => cpu_usage(&client, clock).await,
             _ => None,
         };
         let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
@@ -325,10 +324,7 @@ pub async fn measure(
             sampler.restart();
         }
         let data = driver.drive(progress, &mut stop).await?;
-        Ok(match usage {
-            Some(usage) => check_generator(data, &usage.finish(0)),
-            None => data,
-        })
+        Ok(checked_by(usage, data))
     })
     .await
 }
@@ -348,9 +344,13 @@ pub async fn run_groups(
     Box::pin(async move {
         let mut stop = pin!(stop);
         let workload = checked_workload(&config, &client)?;
+        let usage = match needs_cpu_usage(&config, &client) {
+            true => cpu_usage(&client, clock).await,
+            false => None,
+        };
         let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
         let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
-        Ok(set_verdict(data))
+        Ok(set_verdict(checked_by(usage, data)))
     })
     .await
 }
@@ -373,16 +373,28 @@ fn checked_workload(config: &LoadConfig, client: &Client) -> Result<Arc<Workload
     Ok(workload)
 }
 
+/// The CPU time of a process that does other work too says nothing about the generator. That of a client program always does.
+fn needs_cpu_usage(config: &LoadConfig, client: &Client) -> bool {
+    config.client_cores.is_some() || !client.target().client_processes().is_empty()
+}
+
+fn checked_by(usage: Option<Sampler>, data: RunData) -> RunData {
+    match usage {
+        Some(usage) => check_generator(data, &usage.finish(0)),
+        None => data,
+    }
+}
+
 /// Measures the CPU time of generator, servers on this machine and other processes from now on. `None` if that is not
 /// possible.
 async fn cpu_usage(client: &Client, clock: RunClock) -> Option<Sampler> {
-    let endpoints = client.endpoints();
+    let (endpoints, clients) = (client.endpoints(), Watched::clients(&**client.target()));
     let start = move || {
         let servers = endpoints
             .iter()
             .map(|(address, _)| Watched::server(address, address))
             .filter(|server| server.listens.is_some());
-        let watched = std::iter::once(Watched::this_process()).chain(servers);
+        let watched = clients.into_iter().chain(servers);
         Sampler::of_totals(watched.collect(), clock)
     };
     Sampler::start_on_blocking_thread(start).await.ok()

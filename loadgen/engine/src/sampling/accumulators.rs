@@ -73,7 +73,7 @@ impl Accumulators {
         let entries: Vec<Entry> = watched
             .into_iter()
             .map(|watched| Entry {
-                process: ProcessTotals::of(watched.role),
+                process: ProcessTotals::of(&watched),
                 watched,
                 fsync: FsyncTotals::default(),
                 search_after: 0,

@@ -1,7 +1,8 @@
 //! Totals of a process since the first sample, across restarts.
 //!
 //! Counters never fall. A reused process ID is detected by its start time. The usage of ended threads is kept. Usage between the last
-//! sample and the end of a process is lost, which is at most one period. The descendants of a server count as part of it.
+//! sample and the end of a process is lost, which is at most one period. The descendants of a server or a client program count as
+//! part of it.
 
 use std::collections::HashMap;
 use std::fs;
@@ -12,6 +13,7 @@ use record::{ProcessRole, ProcessSample};
 
 use super::cgroup::LimitedGroup;
 use super::counters::Counters;
+use super::watched::Watched;
 
 /// Maximum number of sampled threads per process. Further threads only count in the CPU time of the process.
 pub(super) const THREADS_MAX: usize = 128;
@@ -95,10 +97,10 @@ impl Default for ProcessTotals {
 }
 
 impl ProcessTotals {
-    /// The generator may have started the servers, so only the descendants of a server are part of it.
-    pub(super) fn of(role: ProcessRole) -> ProcessTotals {
+    /// The generator may have started the servers, so its descendants are not part of it.
+    pub(super) fn of(watched: &Watched) -> ProcessTotals {
         ProcessTotals {
-            is_tree: role == ProcessRole::Server,
+            is_tree: watched.role == ProcessRole::Server || watched.pid != Some(std::process::id()),
             ..ProcessTotals::default()
         }
     }

@@ -4,6 +4,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 
 use hosts::sockets::is_local;
 use record::ProcessRole;
+use stores::target::Target;
 
 /// A process to sample. It is identified by `pid` or `listens`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +32,16 @@ impl Watched {
             listens: None,
             metrics: None,
         }
+    }
+
+    /// All that generates a load: this process first, and then those of the target's client program.
+    pub fn clients(target: &dyn Target) -> Vec<Watched> {
+        let programs = (1..).zip(target.client_processes()).map(|(number, pid)| Watched {
+            name: format!("client program {number}"),
+            pid: Some(pid),
+            ..Watched::this_process()
+        });
+        std::iter::once(Watched::this_process()).chain(programs).collect()
     }
 
     /// The server at an endpoint such as `127.0.0.1:50051`, with or without `http://` or `https://`. Servers on other

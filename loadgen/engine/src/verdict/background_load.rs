@@ -10,7 +10,7 @@ use super::{CPU_LIMIT_SHARE, CPU_SHARE_MAX};
 /// Maximum share of the machine's cores that background processes may use.
 pub const OTHERS_SHARE_MAX: f64 = 0.25;
 /// Minimum sampling time in nanoseconds for a meaningful average.
-const SPAN_MIN: u64 = 1_000_000_000;
+pub(super) const SPAN_MIN: u64 = 1_000_000_000;
 /// Cores that other processes must use before they can be the reason why the generator waited for one.
 const OTHER_CORES_MIN: f64 = 0.25;
 

@@ -2,7 +2,7 @@
 
 use record::{LoadVerdict, LoopKind, Resources};
 
-use super::{Evidence, background_load, judge, parts};
+use super::{Evidence, background_load, busy_client_program, judge, parts};
 use crate::run_data::RunData;
 
 /// Sets the verdict of a completed run. Nothing else sets or changes a verdict, except [`check_generator`] before.
@@ -37,6 +37,11 @@ pub fn check_generator(mut data: RunData, usage: &Resources) -> RunData {
 /// Applies the rules, including those about the CPU time that the generator did not get.
 fn judge_with_cpu(data: &RunData, resources: &Resources) -> LoadVerdict {
     let (verdict, diagnostics) = (judge(&Evidence::of(data)), &data.diagnostics);
+    if let Some(reason) =
+        busy_client_program(resources).filter(|_| !matches!(verdict, LoadVerdict::TooThin(_)))
+    {
+        return LoadVerdict::GeneratorBound(reason);
+    }
     if diagnostics.client_cores.is_none() {
         return verdict;
     }

@@ -33,14 +33,16 @@
 //!     generator's container throttled it in more than [`CPU_LIMIT_SHARE`]
 //!     of the periods. Like rule 3, not if the process does other work too. Not if a server was throttled as well: they
 //!     may share the limit.
+//! 11. **generator-bound** like rule 10, but in any process: a client program had [no time to spare](busy_client_program).
 //!
-//! Rules 9 and 10 also apply to runs that are not sampled: CPU times at the start and the end are enough for them.
+//! Rules 9 to 11 also apply to runs that are not sampled: CPU times at the start and the end are enough for them.
 //!
 //! If several generators made the run, the worst of their verdicts and of the combined verdict counts.
 //!
 //! The verdict does not depend on whether the store's responses were correct.
 
 mod background_load;
+mod client_program;
 pub(crate) mod decision;
 mod evidence;
 mod parts;
@@ -58,6 +60,7 @@ use crate::clock::nanos;
 pub use crate::compat::verdict::*;
 pub use crate::run_data::Stall;
 pub use background_load::OTHERS_SHARE_MAX;
+pub use client_program::busy_client_program;
 pub use steadiness::{
     GROWTH_SECONDS_MIN, MEDIAN_WIDTH_MAX, SLICES_MIN, STEAL_MAX, Steadiness, VARIATION_MAX,
 };

@@ -2,12 +2,18 @@
 
 use record::Nanos;
 
-use super::{MachineStat, ProcessStat};
+use super::{MachineStat, ProcessStat, Reader, sampled_tree};
 
 /// CPU time of all threads of this process, with a resolution of 10 ms.
 pub fn process_cpu() -> Option<Nanos> {
     let stat = ProcessStat::parse(&std::fs::read_to_string("/proc/self/stat").ok()?)?;
     Some(stat.cpu_user + stat.cpu_system)
+}
+
+/// CPU time of a process and its descendants.
+pub fn tree_cpu(root: u32) -> Option<Nanos> {
+    let tree = sampled_tree(&mut Reader::default(), root, ProcessStat::of(root.cast_signed())?);
+    Some(tree.iter().map(|(_, stat)| stat.cpu_user + stat.cpu_system).sum())
 }
 
 /// CPU times of this machine.

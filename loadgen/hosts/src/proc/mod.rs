@@ -8,7 +8,7 @@ use std::fmt::{Arguments, Write as _};
 use std::fs::{self, File};
 use std::io::{self, Read};
 
-pub use cpu::{machine_time, process_cpu, steal_share};
+pub use cpu::{machine_time, process_cpu, steal_share, tree_cpu};
 pub use tree::{process_tree, sampled_tree};
 
 /// Length of a clock tick in user space (`USER_HZ`, 100 on every Linux that Rust supports).

@@ -3,7 +3,7 @@
 //! The rules, in order; the first that applies wins:
 //!
 //! 0. **unknown**: less than [`SPAN_MIN`] was sampled.
-//! 1. **steal**: steal time exceeded [`STEAL_SHARE`].
+//! 1. **steal**: steal time exceeded [`STEAL_SHARE`]. Or else **client**: a client program had no time to spare.
 //! 2. **cpu** of the machine: its cores were busy for more than [`MACHINE_BUSY_SHARE`] of the time; or of a container:
 //!    it was throttled in more than [`CPU_LIMIT_SHARE`] of the periods.
 //! 3. **client**: the scheduler delay exceeded the limit of the verdict ([`crate::verdict`]), the generator used more

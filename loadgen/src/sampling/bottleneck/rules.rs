@@ -8,7 +8,7 @@ use super::{
     MAJOR_FAULTS_PER_SECOND, MEMORY_LEFT_SHARE, PLAN_MET_SHARE, ROUND_TRIP_SHARE, RUN_QUEUE_SHARE, SPAN_MIN,
     STEAL_SHARE, THREAD_SHARE, WAITED_SHARE_MAX,
 };
-use crate::verdict::lateness_allowed;
+use crate::verdict::{busy_client_program, lateness_allowed};
 
 /// Cores used by other processes are shown from this number on: below it, they are within the error of tick-based accounting.
 const OTHER_CORES_MIN: f64 = 0.05;
@@ -16,9 +16,10 @@ const OTHER_CORES_MIN: f64 = 0.05;
 type Rule = fn(&Resources, &Evidence) -> Option<Bottleneck>;
 
 /// All rules in order.
-pub(super) const ORDER: [Rule; 16] = [
+pub(super) const ORDER: [Rule; 17] = [
     too_short,
     steal,
+    client_program,
     machine_cpu,
     cpu_limit,
     client_late,
@@ -63,6 +64,13 @@ fn steal(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
         percent(share)
     );
     found(BottleneckKind::Steal, text)
+}
+
+fn client_program(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
+    found(
+        BottleneckKind::Client,
+        format!("client: {}", busy_client_program(resources)?),
+    )
 }
 
 fn machine_cpu(resources: &Resources, _: &Evidence) -> Option<Bottleneck> {
@@ -135,10 +143,9 @@ fn client_late(_: &Resources, evidence: &Evidence) -> Option<Bottleneck> {
 
 fn client_cpu(resources: &Resources, evidence: &Evidence) -> Option<Bottleneck> {
     let cores = f64::from(evidence.client_cores.filter(|cores| *cores > 0)?);
-    let share = of_role(resources, ProcessRole::Client)
-        .filter_map(|process| Some(process.cores_used? / cores))
-        .reduce(f64::max)
-        .filter(|share| *share > CPU_SHARE_MAX)?;
+    // A client program comes after the generator, and has cores of its own.
+    let share = of_role(resources, ProcessRole::Client).next()?.cores_used? / cores;
+    (share > CPU_SHARE_MAX).then_some(())?;
     let its_cores = if cores == 1.0 {
         "core".to_owned()
     } else {

@@ -121,6 +121,10 @@ impl Target for Declared {
         self.client.client_breaks()
     }
 
+    fn client_processes(&self) -> Vec<u32> {
+        self.client.client_processes()
+    }
+
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
         self.client.carrier(address)
     }

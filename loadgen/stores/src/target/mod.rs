@@ -128,6 +128,12 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The PIDs of the client program that sends the load, once it has been started. Their descendants belong to them.
+    #[doc(hidden)]
+    fn client_processes(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
     /// What takes requests to the node at `address`, if that is not a socket of this process.
     #[doc(hidden)]
     fn carrier(&self, _address: &str) -> Option<Arc<dyn Carrier>> {

@@ -46,6 +46,9 @@ for request in map(json.loads, sys.stdin):
     if request["f"] == "write":
         writes += not request["key"].startswith("whitewater-")
         misbehave(mistake if writes == 10 else request["key"])
+    busy_until = time.process_time() + (0.01 if mistake == "is-slow" else 0)
+    while time.process_time() < busy_until:
+        pass
     try:
         answer = execute(request)
     except (OSError, http.client.HTTPException) as error:

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use reports::record::CheckStatus;
+use reports::record::{CheckStatus, RunFolder};
 
 use super::HERE;
 use crate::own_store::Variant;
@@ -126,4 +126,17 @@ fn a_power_loss_undoes_a_read_of_tarantool_unless_it_waits_for_the_log() {
         let printed = run_tarantool(&scratch, "dirty-reads.yaml", &["--with", reads], code);
         assert_eq!(scratch.status_of("linearizable"), status, "{printed}");
     }
+}
+
+#[test]
+fn the_cpu_time_of_a_client_program_is_that_of_the_load_generator() {
+    let scratch = Scratch::new();
+    let scenario =
+        scratch.write("name: short\nduration: 2s\nworkload: { rate: 30/s }\ncluster: { nodes: 1 }\n");
+    let output = scratch.run(&scenario, &["--target", &store(&scratch, "is-slow")]);
+    let load = RunFolder::open(scratch.out()).unwrap().read_load();
+    let load = load.unwrap().unwrap_or_else(|| panic!("{output:?}"));
+    // The program takes 10 ms for each operation, and the kernel counts in steps as large.
+    let each = load.client_cpu.unwrap() / load.counts.ok;
+    assert!(each > 8_000_000, "{each} ns");
 }

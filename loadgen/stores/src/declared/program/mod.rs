@@ -107,6 +107,12 @@ impl Target for Program {
         breaks
     }
 
+    fn client_processes(&self) -> Vec<u32> {
+        let of_load = |pools: &Arc<Pools>| lock(&pools.running).pools[PoolKind::Load as usize].clone();
+        let pool = self.pools.as_ref().and_then(of_load);
+        pool.map_or_else(Vec::new, |pool| pool.pids())
+    }
+
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
         Some(Arc::new(ProgramCarrier {
             route: self.pools.as_ref().and_then(|pools| Route::to(pools, address)),

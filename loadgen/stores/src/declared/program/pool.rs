@@ -2,6 +2,7 @@
 //!
 //! Each process runs below `node-group`, which kills it and its descendants when this process ends in any way.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -65,12 +66,18 @@ pub(super) struct Pool {
 struct Shared {
     spawn: Spawn,
     dispatch: Mutex<Dispatch>,
+    /// The last process of each slot.
+    pids: Mutex<BTreeMap<usize, u32>>,
 }
 
 impl Pool {
     pub(super) fn start(spawn: Spawn, dispatch: Dispatch) -> Pool {
         let dispatch = Mutex::new(dispatch);
-        let shared = Arc::new(Shared { spawn, dispatch });
+        let shared = Arc::new(Shared {
+            spawn,
+            dispatch,
+            pids: Mutex::default(),
+        });
         let (stop, stopped) = watch::channel(false);
         let own = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("client-program".to_owned());
@@ -89,6 +96,10 @@ impl Pool {
 
     pub(super) fn dispatch(&self) -> MutexGuard<'_, Dispatch> {
         lock(&self.shared.dispatch)
+    }
+
+    pub(super) fn pids(&self) -> Vec<u32> {
+        lock(&self.shared.pids).values().copied().collect()
     }
 
     /// Waits until all processes have answered `open`. Fails with what has happened to the first that has not.
@@ -132,6 +143,7 @@ async fn keep_running(shared: Arc<Shared>, slot: usize, mut stopped: watch::Rece
     loop {
         match shared.start(slot) {
             Ok((mut child, log)) => {
+                lock(&shared.pids).insert(slot, child.pid().as_raw().cast_unsigned());
                 let what = tokio::select! {
                     what = shared.serve(slot, &mut child) => Some(what),
                     _ = stopped.changed() => None,
