@@ -2,6 +2,7 @@
 
 use hosts::proc::ProcessStat;
 use record::format::count_all;
+use stores::store::{Allows, Crashed, Ending};
 use tokio::time::Instant;
 
 use super::attempt::Attempt;
@@ -52,8 +53,23 @@ impl Examination<'_> {
         confirm_ended(&pids)?;
         self.confirm_silence(node, "killed", &write).await?;
         self.tell.passed(format!("kill ends {processes}"));
-        self.restart(node, &write, serves).await?;
-        self.check_kinds_without_clients(&write).await
+        let kept = self.restart(node, write, serves, node == leader).await?;
+        self.check_kinds_without_clients(&kept).await
+    }
+
+    /// Whether `guarantees` allows that a write is gone after one node was killed and restarted.
+    fn may_lose_at_restart(&self, is_leader: bool) -> bool {
+        // Nothing says that another node has the key.
+        let is_alone = self.spec.nodes == 1 || self.session.has_shards();
+        self.guarantees().allowances.iter().any(|one| match one.allows {
+            Allows::LossInCrash {
+                after: Ending::Restart | Ending::Crash,
+                of,
+                ..
+            } => is_alone || of == Crashed::Any || of == Crashed::Leader && is_leader,
+            Allows::LossInOutage | Allows::Divergence => true,
+            _ => false,
+        })
     }
 
     /// Kills and restarts one node of each kind that no client reaches.
@@ -106,40 +122,61 @@ impl Examination<'_> {
         Err(wrong::showing(caller, what, &[&read], &read).advice(caller.advice(outside, STAY_WITH_THE_NODE)))
     }
 
-    /// Restarts a node. If it `serves` reads, it has to return the written value itself.
-    async fn restart(&mut self, node: usize, write: &Attempt, serves: bool) -> Result<(), Finding> {
+    /// Restarts a node. If it `serves` reads, it has to return the written value itself, or a new one if the store may lose that. Returns
+    /// the write that the cluster has.
+    async fn restart(
+        &mut self,
+        node: usize,
+        mut write: Attempt,
+        serves: bool,
+        is_leader: bool,
+    ) -> Result<Attempt, Finding> {
         let (caller, plan) = (
             self.session.caller.clone(),
             self.testbed.cluster().shared_plan().clone(),
         );
         let (file, name) = (caller.file, caller.name(node));
         let (command, place) = start::commands(self.launcher, &plan, node, false);
-        self.warn_of_empty_directory(node);
+        let may_lose = self.may_lose_at_restart(is_leader);
+        if !may_lose {
+            self.warn_of_empty_directory(node);
+        }
         self.tell.exchange(vec![command.clone()]);
         let began = Instant::now();
         self.apply(Action::Restart, &[node]).await?;
         self.session.await_shards().await?;
         let limit = file.starts_within();
-        let mut backoff = Backoff::new();
+        let (mut backoff, mut is_lost) = (Backoff::new(), false);
         loop {
             let read = self.session.read(node, write.key()).await?;
+            if may_lose && !is_lost && read.found() == Some(None) {
+                (write, is_lost) = (self.session.write().await?, true);
+                continue;
+            }
             if read.found() == Some(write.written()) {
                 let took = seconds(began.elapsed());
+                let returns = match is_lost {
+                    true => "a new write; it lacked the one before, which `guarantees` allows",
+                    false => "what was written before",
+                };
                 self.tell.passed(format!(
-                    "{name} has restarted after {took}, and returns what was written before"
+                    "{name} has restarted after {took}, and returns {returns}"
                 ));
-                return Ok(());
+                return Ok(write);
             }
             if read.found().flatten().is_some() {
-                return Err(wrong::other_value(&caller, write, &read));
+                return Err(wrong::other_value(&caller, &write, &read));
             }
             if !serves && !self.is_without_status(node).await {
-                self.session.await_effect(write, &[None]).await?;
+                if may_lose && self.session.look_for(&write).await?.found() == Some(None) {
+                    write = self.session.write().await?;
+                }
+                self.session.await_effect(&write, &[None]).await?;
                 let took = seconds(began.elapsed());
                 self.tell.passed(format!(
                     "{name} has restarted after {took}; it does not answer this read, but the cluster has its data"
                 ));
-                return Ok(());
+                return Ok(write);
             }
             self.check_running()?;
             if !backoff.lasts(limit).await {
@@ -149,7 +186,8 @@ impl Examination<'_> {
                     .rows([command])
                     .at(file, place);
                 return Err(finding.rows([start::log(&plan, node)]).advice(
-                    "`node.command` has to start a node on `{data}`, as a member of its cluster; if it only needs longer, set `node.starts_within`",
+                    "`node.command` has to start a node on `{data}`, as a member of its cluster; if it only needs longer, set `node.starts_within`.\n\
+                     If its manual allows that a restart loses writes, say so in `guarantees`",
                 ));
             }
         }

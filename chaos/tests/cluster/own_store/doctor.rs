@@ -293,3 +293,30 @@ fn a_timeout_of_etcd_that_is_taken_as_fail_is_named() {
         &["and yet it was applied", "{ status: 503, is: fail }", "step 7"],
     );
 }
+
+#[test]
+fn a_store_in_memory_passes_only_if_its_guarantees_allow_the_loss_at_a_restart() {
+    let file = include_str!("forgetful.yaml").replace("\nnode:\n", "\nnode:\n  starts_within: 5s\n");
+    for (after, code, words) in [
+        ("restart", 0, "which `guarantees` allows"),
+        ("power-loss", 5, "say so in `guarantees`"),
+    ] {
+        let scratch = Scratch::new();
+        let allowed = format!(
+            "guarantees: [{{ allows: [lost-writes], after: {after}, source: 'https://example.org' }}]\n"
+        );
+        fs::write(
+            scratch.folder.path().join("forgetful.yaml"),
+            file.clone() + &allowed,
+        )
+        .unwrap();
+        fs::write(
+            scratch.folder.path().join("forgetful.py"),
+            include_str!("forgetful.py"),
+        )
+        .unwrap();
+        let output = doctor(&scratch, "forgetful.yaml").args(["--nodes", "1"]).output();
+        assert_has(&printed(&output.unwrap(), code), &[words]);
+        scratch.wait_until_gone();
+    }
+}
