@@ -79,8 +79,12 @@ fn unpack(path: &Path, directory: &Path) -> Result<(), RecordError> {
             _ => return Err(refusal(path, "it has a link or a special file")),
         }
         let name = name_in_run(&entry.path().map_err(damaged)?);
-        let target =
-            directory.join(name.ok_or_else(|| refusal(path, "it has a file outside its directory"))?);
+        let name = name.ok_or_else(|| refusal(path, "it has a file outside its directory"))?;
+        if name.extension().is_some_and(|ending| ending == "json") {
+            edges::input::check_size(&name, entry.size())
+                .map_err(|error| refusal(path, &format!("{}: {error}", name.display())))?;
+        }
+        let target = directory.join(name);
         if target.ancestors().any(Path::is_file) || target.exists() {
             return Err(refusal(path, "it has a name twice"));
         }

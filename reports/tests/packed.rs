@@ -41,3 +41,30 @@ fn a_packed_run_is_read_as_it_is_and_its_outputs_go_beside_it() {
         assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{line}");
     }
 }
+
+#[test]
+fn a_document_that_would_fill_the_memory_is_refused_and_leaves_nothing() {
+    let values = |count| format!(r#"{{"configuration": [{}0]}}"#, "0,".repeat(count));
+    for (text, expected) in [(values(1 << 20), "values"), (" ".repeat(17 << 20), "16 MiB")] {
+        let [folder, temporary] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        fs::create_dir(folder.path().join("run")).unwrap();
+        fs::write(folder.path().join("run/manifest.json"), text).unwrap();
+        let mut pack = Command::new("tar");
+        pack.args(["--format=ustar", "-czf", "big.tar.gz", "run"]);
+        assert!(pack.current_dir(&folder).status().unwrap().success());
+        for run in ["run", "big.tar.gz"] {
+            let mut show = Command::new(env!("CARGO_BIN_EXE_reports"));
+            show.args(["show", run])
+                .current_dir(&folder)
+                .env("TMPDIR", temporary.path());
+            let output = show.output().unwrap();
+            let said = String::from_utf8_lossy(&output.stderr);
+            assert!(
+                said.contains("manifest.json") && said.contains(expected),
+                "{said}"
+            );
+            assert!(!output.status.success());
+            assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{run}");
+        }
+    }
+}

@@ -6,13 +6,12 @@
 use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::Path;
+
+use crate::input::{FILE_BYTES_MAX, too_large};
 use std::string::FromUtf8Error;
 
 /// What is wrong with text that cannot be decoded, and what to do.
 pub const INVALID_TEXT: &str = "neither UTF-8 nor UTF-16; save the file as UTF-8";
-
-/// The largest file that is read whole: far more than any scenario, store file or certificate has. A device may have no end.
-const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// The size of a read of UTF-16.
 const PIECE_BYTES: usize = 8192;
@@ -35,7 +34,7 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
     reader(&mut file).read_to_end(&mut text)?;
     if file.limit() == 0 {
-        return Err(crate::input::too_large("it", FILE_BYTES_MAX));
+        return Err(too_large("it", FILE_BYTES_MAX));
     }
     Ok(text)
 }

@@ -460,7 +460,12 @@ fn file_name(name: &str) -> String {
 struct Header {
     schema: Option<u64>,
     tool_version: Option<String>,
-    kind: Option<serde_json::Value>,
+}
+
+/// Apart from the header, because a later schema may have another form of it.
+#[derive(Deserialize)]
+struct Kind {
+    kind: String,
 }
 
 fn check_schema_text(path: &Path, text: &[u8]) -> Result<(), RecordError> {
@@ -472,7 +477,11 @@ fn check_schema_text(path: &Path, text: &[u8]) -> Result<(), RecordError> {
         Some(found) if found > u64::from(SCHEMA_VERSION) => Err(RecordError::FutureSchema {
             path: path.to_owned(),
             found,
-            tool: match header.kind.as_ref().and_then(|k| k.as_str()) {
+            tool: match serde_json::from_slice::<Kind>(text)
+                .as_ref()
+                .ok()
+                .map(|of| &*of.kind)
+            {
                 Some("chaos" | "suite" | "hunt") => "chaos` and `reports".into(),
                 Some("load") => "loadgen` and `reports".into(),
                 _ => "reports".into(),

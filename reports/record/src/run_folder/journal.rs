@@ -151,7 +151,7 @@ impl<T: DeserializeOwned> LineReader<T> {
 
     fn read_record(&mut self) -> Result<Option<T>, RecordError> {
         loop {
-            let bytes = edges::input::read_line(&mut self.input, &mut self.line)
+            let bytes = edges::input::read_record(&mut self.input, &mut self.line)
                 .map_err(io_error("read", &self.path))?;
             if bytes == 0 {
                 return Ok(None);
