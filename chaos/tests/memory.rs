@@ -1,8 +1,11 @@
 //! The memory of long runs: what `chaos validate` estimates, and what is refused.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+
+use reports::record::{Event, Function, RunFolder};
 
 use crate::runs::{Scratch, chaos, printed};
 
@@ -29,10 +32,9 @@ fn limited(line: &str, code: i32) -> String {
 fn a_run_that_would_not_fit_is_refused_before_it_starts() {
     for (line, limit) in [
         (
-            "run random-mix --duration 8h",
-            "a run of 8h or more gets 1.00 GiB by default",
+            "validate random-mix --duration 30d --engine sim",
+            "`ulimit` allows",
         ),
-        ("validate random-mix --duration 30d --engine sim", "gets 1.00 GiB"),
         (
             "run random-mix --duration 7h --engine sim --seeds 2",
             "`ulimit` allows 1.50 GiB",
@@ -46,6 +48,50 @@ fn a_run_that_would_not_fit_is_refused_before_it_starts() {
         let texts = [limit, "of memory", "(--duration ", "chaos hunt", "(--max-memory "];
         assert!(texts.iter().all(|text| said.contains(text)), "{line}: {said}");
     }
+}
+
+#[test]
+fn the_refusal_of_a_drill_names_only_flags_that_its_command_line_takes() {
+    for (flags, is_timed) in [
+        ("--duration 3d", true),
+        ("--times 1000 --pause 5m -- true", false),
+    ] {
+        let said = limited(&format!("drill redis://127.0.0.1:1 --allow-faults {flags}"), 2);
+        assert!(
+            said.contains("of memory") && said.contains("shorten it"),
+            "{said}"
+        );
+        assert_eq!(said.contains("--duration"), is_timed, "{said}");
+        assert!(
+            !said.contains("--max-memory") && !said.contains("--repeat"),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_run_reads_back_only_the_keys_that_it_has_written() {
+    let scratch = Scratch::new();
+    let scenario = scratch.write("name: wide\nduration: 1s\nworkload: { keys: 4000000000 }\n");
+    limited(
+        &format!(
+            "run {scenario} --engine sim --seed 1 --out {}",
+            scratch.out().display()
+        ),
+        0,
+    );
+    let folder = RunFolder::open(scratch.out()).unwrap();
+    let from = folder.read_timeline().unwrap().unwrap().final_reads_from.unwrap();
+    let events = folder.read_history().unwrap().unwrap().events;
+    let keys = |wanted: &dyn Fn(&Event) -> bool| {
+        let of_load = events
+            .iter()
+            .filter(|event| event.key.starts_with('k') && wanted(event));
+        BTreeSet::from_iter(of_load.map(|event| &event.key))
+    };
+    let written = keys(&|event| event.f != Function::Read);
+    assert!(written.len() > 50, "{written:?}");
+    assert_eq!(keys(&|event| event.time >= from), written);
 }
 
 #[test]

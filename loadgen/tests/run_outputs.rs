@@ -223,12 +223,9 @@ async fn a_history_watcher_can_stop_the_load_at_once() {
     let outcome = run_with(&stub, config, outputs, |_| {}).await.unwrap();
     assert!(outcome.stopped && outcome.aborted.is_some());
     let seen = seen.lock().unwrap();
-    let (before, after) = outcome.history.split_at(seen.len());
-    assert_eq!(
-        before,
-        &seen[..],
-        "the watcher sees the recorded events up to the stop"
-    );
+    assert_eq!(outcome.history, *seen, "the watcher sees all recorded events");
+    let mut successes = (0..seen.len()).filter(|at| seen[*at].kind == EventKind::Ok);
+    let after = &seen[successes.nth(ENOUGH - 1).unwrap()..];
     assert!(
         after.iter().all(|event| event.kind != EventKind::Invoke),
         "{after:#?}"

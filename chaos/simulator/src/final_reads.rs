@@ -7,6 +7,8 @@ use super::world::World;
 
 /// How often the final reads and writes check for progress.
 const POLL_INTERVAL: Nanos = 5_000_000;
+/// So many keys are read one after the other well within the time for the final reads.
+const SEQUENTIAL_MAX: usize = 1000;
 
 impl World {
     /// Runs while a condition holds, at most for `timeout`.
@@ -21,13 +23,13 @@ impl World {
         self.run_while(Nanos::MAX, |world| !world.clients.is_idle());
     }
 
-    /// Reads every key until each read has succeeded, or `timeout` is over.
+    /// Reads every written key until each read has succeeded, or `timeout` is over.
     pub(super) fn read_every_key(&mut self, timeout: Nanos) {
-        if self.clients.adds_keys() {
+        if self.clients.adds_keys() || self.clients.written.len() > SEQUENTIAL_MAX {
             return self.read_keys_together(Route::Leader, timeout);
         }
         let until = self.now + timeout;
-        for key in 0..self.clients.key_count() {
+        for key in self.clients.written.clone() {
             let mut is_read = false;
             while !is_read && self.now < until && self.violation.is_none() {
                 let action = self.clients.read_key(key, Route::Leader, self.load_time());

@@ -21,7 +21,7 @@ use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::store_args::SecretArgs;
 use super::{Cli, Command, planted, print_stderr};
 use crate::runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::{Demands, MemoryAllowance, Overrides, STORE_FILE, Scenario, admit_here};
+use crate::scenario::{Demands, Overrides, STORE_FILE, Scenario, admit_here};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -180,8 +180,7 @@ impl RecordedRun {
         if let Some(Err(why)) = scenario.cluster.masked_login() {
             return Err(refuse(&why));
         }
-        let allowed = parse(&manifest.command).and_then(|first| first.scale.scale().max_memory);
-        scenario.memory_allowance = allowed.map_or(MemoryAllowance::Repeated, MemoryAllowance::Bytes);
+        scenario.max_memory = parse(&manifest.command).and_then(|first| first.scale.scale().max_memory);
         let place = load_place(&arguments)?;
         let scenario = SelectedScenario {
             label: scenario.name.value.clone(),
@@ -239,7 +238,7 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
         store: plain.store,
         scale: plain.scale,
         upgrade: plain.upgrade,
-        // No run records these. A directory from elsewhere must not choose files to write, or a port to open.
+        // A directory from elsewhere must not choose files to write, or a port to open.
         out: plain.out,
         results: plain.results,
         proxy_api: plain.proxy_api,

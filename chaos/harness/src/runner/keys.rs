@@ -2,16 +2,18 @@
 //!
 //! In an external cluster, others may have data. So the keys of a run have a unique prefix there, and the run deletes them at its end.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::KeyNames;
+use futures_util::{StreamExt, stream};
 use loadgen::{Answer, Client, WorkloadConfig};
-use tokio::task::JoinSet;
+use record::format::count;
+use record::{EventKind, Function};
 use tokio::time::{Instant, sleep};
 
-use super::Run;
+use super::{Run, RunEvent};
 use crate::clients::session_key;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Service;
@@ -19,10 +21,10 @@ use crate::workloads::{KeyRegistry, delete_lists};
 
 /// Key of the first and the last write, which are not part of the history.
 const PROBE_KEY: &str = "whitewater-probe";
-/// Time for deleting a few keys.
-const DELETE_TIMEOUT: Duration = Duration::from_secs(15);
-/// The timeout for deleting grows by a second for this many keys.
-const KEYS_PER_SECOND: u64 = 100;
+/// Deleting is given up after this time without progress. A failover may take as long.
+const DELETE_PATIENCE: Duration = Duration::from_secs(10);
+/// Time between two reports while keys are deleted.
+const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// Timeout of one delete, after which its key is tried again.
 const DELETE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Keys that are deleted concurrently.
@@ -30,8 +32,10 @@ const DELETES_CONCURRENT_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Keys {
-    /// The load writes the keys from 0 up to this number, which grows with each write-once key.
-    count: Arc<AtomicU64>,
+    /// The number of keys that the load chooses from, without its write-once keys.
+    shared: u64,
+    /// The numbers of the keys to which the load has sent a write.
+    written: Arc<Mutex<BTreeSet<u64>>>,
     /// The number of clients that write in sessions, each to a key of its own.
     sessions: u32,
     /// The `key_size` of the load.
@@ -68,15 +72,16 @@ impl Keys {
         let mut load = WorkloadConfig::default();
         self.name(&mut load);
         let names = KeyNames::new(&load.key_prefix, self.size, 0);
-        let numbers = (0..probes).map(|probe| probe * self.count().max(probes) / probes);
+        let numbers = (0..probes).map(|probe| probe * self.shared.max(probes) / probes);
         numbers
             .map(|number| format!("{}-probe", names.name(number)))
             .collect()
     }
 
-    fn new(count: u32, sessions: u32, own_prefix: Option<String>) -> Keys {
+    fn new(shared: u32, sessions: u32, own_prefix: Option<String>) -> Keys {
         Keys {
-            count: Arc::new(AtomicU64::new(count.into())),
+            shared: shared.into(),
+            written: Arc::default(),
             sessions,
             size: None,
             shard_probes: Vec::new(),
@@ -89,18 +94,20 @@ impl Keys {
         }
     }
 
-    /// The number of keys of the load so far.
-    pub(super) fn count(&self) -> u64 {
-        self.count.load(Ordering::Relaxed)
+    /// The numbers of the keys that the load may have written so far, in ascending order. No other key of the load has a value.
+    pub(super) fn written(&self) -> Vec<u64> {
+        let written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        written.iter().copied().collect()
     }
 
-    /// A hook that updates the number of keys from the events of the load. The name of a key ends with its number.
+    /// A hook that notes the written keys from the events of the load. The name of a key ends with its number.
     pub(super) fn event_hook(&self) -> impl Fn(&record::Event) + Send + use<> {
-        let count = Arc::clone(&self.count);
+        let written = Arc::clone(&self.written);
         move |event| {
-            let digits = event.key.rsplit(|c: char| !c.is_ascii_digit()).next();
-            if let Some(Ok(number)) = digits.map(str::parse::<u64>) {
-                count.fetch_max(number + 1, Ordering::Relaxed);
+            if event.kind == EventKind::Invoke && event.f != Function::Read {
+                let digits = event.key.rsplit(|c: char| !c.is_ascii_digit()).next();
+                let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+                written.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
             }
         }
     }
@@ -137,9 +144,14 @@ impl Keys {
     }
 
     /// Deletes the keys from an external cluster. Returns a note if some may be left.
-    pub(super) async fn delete(&self, client: &Client, service: &Service) -> Option<String> {
+    pub(super) async fn delete(
+        &self,
+        client: &Client,
+        service: &Service,
+        on_event: &(dyn Fn(RunEvent) + Send + Sync),
+    ) -> Option<String> {
         let lists = self.of_workloads.used();
-        self.delete_with(client, &lists, || delete_lists(service, &lists))
+        self.delete_with(client, &lists, || delete_lists(service, &lists), on_event)
             .await
     }
 
@@ -148,6 +160,7 @@ impl Keys {
         client: &Client,
         lists: &[String],
         delete_lists: impl Fn() -> F,
+        on_event: &(dyn Fn(RunEvent) + Send + Sync),
     ) -> Option<String> {
         let prefix = self.own_prefix()?;
         if !client.target().supports(record::Operation::Delete) {
@@ -156,63 +169,79 @@ impl Keys {
             ));
         }
         let names = KeyNames::new(prefix, self.size, 0);
-        let load = (0..self.count()).map(|number| names.name(number).to_string());
+        let load = self
+            .written()
+            .into_iter()
+            .map(|number| names.name(number).to_string());
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
-        let keys: Arc<[String]> = load
+        let mut keys: Vec<String> = load
             .chain(sessions)
             .chain([self.probe.clone(), self.of_services()])
             .chain(self.shard_probes.clone())
             .chain(lists.iter().cloned())
             .collect();
-        let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);
-        let deadline = Instant::now() + limit;
+        let (mut progress, mut reported) = (Instant::now(), Instant::now());
         let mut is_repeated = false;
-        while Instant::now() < deadline {
-            // A write without a response may take effect after the first round.
-            if delete_lists().await && were_gone(client, &keys, deadline, is_repeated).await {
+        while progress.elapsed() < DELETE_PATIENCE {
+            let are_lists_gone = delete_lists().await;
+            let (mut left, mut untried) = (Vec::new(), keys.len());
+            let deletes =
+                stream::iter(keys.clone()).map(move |key| delete_key(client.clone(), key, is_repeated));
+            let mut deletes = deletes.buffer_unordered(DELETES_CONCURRENT_MAX);
+            while let Some((key, is_gone)) = deletes.next().await {
+                // A key that is there again and again is no progress.
+                if is_gone.is_some_and(|is_gone| is_gone || !is_repeated) {
+                    progress = Instant::now();
+                } else if progress.elapsed() >= DELETE_PATIENCE {
+                    return Some(given_up(prefix));
+                }
+                untried -= 1;
+                left.extend((is_gone != Some(true)).then_some(key));
+                if reported.elapsed() >= REPORT_EVERY {
+                    reported = Instant::now();
+                    let open = count(untried + left.len(), "key");
+                    let what = format!("deleting the keys of this run; up to {open} may be left");
+                    on_event(RunEvent::Host { what });
+                }
+            }
+            if are_lists_gone && left.is_empty() {
                 return None;
             }
-            is_repeated = true;
+            // A write without a response may take effect after the first round, so the second has all keys again.
+            if std::mem::replace(&mut is_repeated, true) {
+                keys = left;
+            }
             sleep(SAMPLE_INTERVAL).await;
         }
-        Some(format!(
-            "not all keys of this run could be deleted within {limit:?}; delete those that begin with `{prefix}`"
-        ))
+        Some(given_up(prefix))
     }
 }
 
-/// Deletes keys. Returns whether none of them was there. The client of a store file never says so: in a repeated round, it is enough if
-/// a read finds none afterwards.
-async fn were_gone(client: &Client, keys: &Arc<[String]>, deadline: Instant, is_repeated: bool) -> bool {
-    let mut deleters = JoinSet::new();
-    for first in 0..DELETES_CONCURRENT_MAX {
-        let (client, keys) = (client.clone(), Arc::clone(keys));
-        deleters.spawn(async move {
-            let mut were_gone = true;
-            for key in keys.iter().skip(first).step_by(DELETES_CONCURRENT_MAX) {
-                let until = deadline.min(Instant::now() + DELETE_ATTEMPT_TIMEOUT);
-                let result = client.delete(key, until.into()).await;
-                were_gone &= match result.answer() {
-                    Some(Answer::Deleted { existed: false, .. }) => true,
-                    Some(Answer::Deleted { .. }) if is_repeated => {
-                        let read = client.get(key, until.into()).await;
-                        matches!(read.answer(), Some(Answer::Read { value: None, .. }))
-                    }
-                    _ => false,
-                };
-            }
-            were_gone
-        });
-    }
-    deleters.join_all().await.into_iter().all(|were_gone| were_gone)
+fn given_up(prefix: &str) -> String {
+    format!(
+        "not all keys of this run could be deleted, and none in the last {DELETE_PATIENCE:?}; delete those that begin with `{prefix}`"
+    )
+}
+
+/// Deletes a key. Returns it, and whether it was not there; `None` without an answer. The client of a store file never says so: in a
+/// repeated round, it is enough if a read finds none afterwards.
+async fn delete_key(client: Client, key: String, is_repeated: bool) -> (String, Option<bool>) {
+    let until = (Instant::now() + DELETE_ATTEMPT_TIMEOUT).into();
+    let result = client.delete(&key, until).await;
+    let is_gone = match result.answer() {
+        Some(Answer::Deleted { existed: true, .. }) if is_repeated => {
+            let read = client.get(&key, until).await;
+            Some(matches!(read.answer(), Some(Answer::Read { value: None, .. })))
+        }
+        Some(Answer::Deleted { existed, .. }) => Some(!existed),
+        _ => None,
+    };
+    (key, is_gone)
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-
-    use std::collections::BTreeSet;
-    use std::sync::Mutex;
 
     use loadgen::outcome::Disposition;
     use loadgen::target::{Malformed, NodeStatus, Null, Reply, Target};
@@ -225,13 +254,20 @@ mod tests {
     const PREFIX: &str = "whitewater-0000002a-";
 
     fn keys(own_prefix: Option<&str>) -> Keys {
-        Keys::new(20, 2, own_prefix.map(str::to_owned))
+        let keys = Keys::new(20, 2, own_prefix.map(str::to_owned));
+        (0..20).for_each(|number| send(&keys, Function::Write, number));
+        keys
+    }
+
+    fn send(keys: &Keys, f: Function, number: u64) {
+        let (key, value) = (format!("{PREFIX}{number}"), record::Value::Absent);
+        keys.event_hook()(&record::Event::bare(0, EventKind::Invoke, f, key, value, 0));
     }
 
     /// The names of the keys of the load.
     fn names(keys: &Keys) -> Vec<String> {
         let mut config = WorkloadConfig {
-            keys: keys.count(),
+            keys: keys.shared,
             ..WorkloadConfig::default()
         };
         keys.name(&mut config);
@@ -247,6 +283,7 @@ mod tests {
         comes_back: Option<String>,
         /// Written after the first delete.
         late: Mutex<Option<String>>,
+        refuses: bool,
     }
 
     impl Target for Store {
@@ -262,6 +299,9 @@ mod tests {
             let Call::Delete { key } = call else {
                 return Err(Malformed("only deletes are expected".to_owned()));
             };
+            if self.refuses {
+                return Err(Malformed("no permission".to_owned()));
+            }
             let mut keys = self.keys.lock().unwrap();
             let existed = keys.remove(&**key);
             keys.extend(self.late.lock().unwrap().take());
@@ -285,13 +325,22 @@ mod tests {
     }
 
     async fn delete(keys: &Keys, store: &Arc<Store>) -> Option<String> {
+        delete_telling(keys, store, &|_| {}).await
+    }
+
+    async fn delete_telling(
+        keys: &Keys,
+        store: &Arc<Store>,
+        on_event: &(dyn Fn(RunEvent) + Send + Sync),
+    ) -> Option<String> {
         let none: [&str; 0] = [];
         let client = Client::of(
             Arc::clone(store) as Arc<dyn Target>,
             &none,
             ClientOptions::default(),
         );
-        keys.delete_with(&client.unwrap(), &[], || async { true }).await
+        keys.delete_with(&client.unwrap(), &[], || async { true }, on_event)
+            .await
     }
 
     #[tokio::test]
@@ -312,20 +361,32 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_the_load_adds_are_counted() {
-        let keys = keys(Some(PREFIX));
-        for (number, expected) in [(3, 20), (41, 42), (40, 42)] {
-            let (kind, f) = (record::EventKind::Invoke, record::Function::Write);
-            keys.event_hook()(&record::Event::bare(
-                0,
-                kind,
-                f,
-                format!("{PREFIX}{number}"),
-                record::Value::Absent,
-                0,
-            ));
-            assert_eq!(keys.count(), expected);
+    fn only_keys_that_got_a_write_count() {
+        let keys = Keys::new(u32::MAX, 0, None);
+        for (f, number) in [
+            (Function::Write, 5_000_000_000),
+            (Function::Read, 7),
+            (Function::Cas, 3),
+            (Function::Write, 3),
+        ] {
+            send(&keys, f, number);
         }
+        assert_eq!(keys.written(), [3, 5_000_000_000]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn deleting_reports_and_ends_soon_if_nothing_succeeds_however_many_keys_there_are() {
+        let keys = keys(Some(PREFIX));
+        (20..500).for_each(|number| send(&keys, Function::Write, number));
+        let store = Arc::new(Store {
+            refuses: true,
+            ..Store::default()
+        });
+        let (began, told) = (Instant::now(), Mutex::new(Vec::new()));
+        let tell = |_| told.lock().unwrap().push(began.elapsed());
+        assert_eq!(delete_telling(&keys, &store, &tell).await, Some(given_up(PREFIX)));
+        assert!(began.elapsed() < DELETE_PATIENCE + 2 * DELETE_ATTEMPT_TIMEOUT);
+        assert!(told.lock().unwrap()[0] < REPORT_EVERY + 2 * DELETE_ATTEMPT_TIMEOUT);
     }
 
     /// The clock runs ahead while nothing happens.

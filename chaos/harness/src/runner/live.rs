@@ -212,7 +212,7 @@ async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service, cluster: &Cl
     let service = &external::removing(cluster, service);
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
-    keys.delete(&client, service).await
+    keys.delete(&client, service, run.on_event).await
 }
 
 /// Serves the HTTP API of embedded proxies, if an address is given. Returns the actual address.

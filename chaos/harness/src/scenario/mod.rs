@@ -92,7 +92,7 @@ pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Location, Mode, Problem, Quantity, Rate,
     ScenarioError, Severity, Shape, Share, Span, Spanned, Target, Within,
 };
-pub(crate) use admit::{MemoryAllowance, Refusal, RunOption, admit, admit_here, admit_options};
+pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_options};
 pub(crate) use capacity::Capacity;
 pub(crate) use crash_states::{AskedBy, CrashStates};
 pub use demands::Demands;

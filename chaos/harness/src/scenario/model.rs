@@ -67,9 +67,9 @@ pub struct Scenario {
     /// A file has either the version of the generator, or the episodes that it has drawn.
     #[serde(skip)]
     pub(crate) drawn_by: DrawnBy,
-    /// How much memory a run may need. That is a matter of the machine, so no file says it.
+    /// `--max-memory`: how much memory a run may need. That is a matter of the machine, so no file says it.
     #[serde(skip)]
-    pub(crate) memory_allowance: super::MemoryAllowance,
+    pub(crate) max_memory: Option<u64>,
     /// Whether the user allows faults in a cluster that `url` names, and the commands of a recorded run. No file can say so.
     #[serde(skip)]
     pub(crate) has_consent: bool,

@@ -1,8 +1,6 @@
 //! `--duration`, `--nodes`, `--rate`, `--generator` and `--max-memory`: the same scenario at another scale.
 
-use super::{
-    Faults, Generator, MemoryAllowance, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint,
-};
+use super::{Faults, Generator, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint};
 
 /// The lowest rate of a load or a pool, in operations per second. Scaled rates are multiples of it.
 const RATE_STEP: f64 = 0.001;
@@ -81,7 +79,7 @@ impl Scale {
             scenario.faults = Faults::Episodes(Generator::new(Spanned::from_command_line(version)));
         }
         if let Some(bytes) = self.max_memory {
-            scenario.memory_allowance = MemoryAllowance::Bytes(bytes);
+            scenario.max_memory = Some(bytes);
         }
         if let Some(rate) = self.rate {
             let is_drawn = matches!(scenario.faults, Faults::Episodes(_));

@@ -1,6 +1,6 @@
-//! The reads of all keys after a load that adds keys.
+//! The reads of the written keys after a load that has many.
 
-use std::ops::Range;
+use std::collections::{BTreeMap, btree_set};
 
 use record::Nanos;
 
@@ -12,11 +12,11 @@ const CONCURRENT_MAX: usize = 16;
 /// One pass over all keys.
 pub(super) struct FinalReads {
     route: Route,
-    unread: Range<u64>,
+    unread: btree_set::IntoIter<u64>,
     /// Keys whose read has failed.
     again: Vec<u64>,
     /// The first node that has answered for each key.
-    answered_by: Vec<Option<usize>>,
+    answered_by: BTreeMap<u64, usize>,
     /// The pass ends after so long without an answer.
     silence: Nanos,
     last_answer: Nanos,
@@ -26,7 +26,7 @@ impl FinalReads {
     /// The read of a key has ended, with an answer of this node or without one.
     pub(super) fn ended(&mut self, key: u64, node: Option<usize>, now: Nanos) {
         if let Some(node) = node {
-            self.answered_by[key as usize].get_or_insert(node);
+            self.answered_by.entry(key).or_insert(node);
             self.last_answer = now;
         } else {
             self.again.push(key);
@@ -35,21 +35,19 @@ impl FinalReads {
 
     /// The next key to read. No node is asked again for a key that it has returned.
     fn next_key(&mut self) -> Option<u64> {
-        let is_new = |key: &u64| !matches!(self.route, Route::Node(node) if self.answered_by[*key as usize] == Some(node));
+        let is_new =
+            |key: &u64| !matches!(self.route, Route::Node(node) if self.answered_by.get(key) == Some(&node));
         self.again.pop().or_else(|| self.unread.find(is_new))
     }
 }
 
 impl Clients {
     pub(crate) fn begin_final_reads(&mut self, route: Route, silence: Nanos, now: Nanos) {
-        let answered_by = match self.final_reads.take() {
-            Some(earlier) => earlier.answered_by,
-            None => vec![None; self.key_count() as usize],
-        };
+        let earlier = self.final_reads.take();
         self.final_reads = Some(FinalReads {
-            answered_by,
+            answered_by: earlier.map(|earlier| earlier.answered_by).unwrap_or_default(),
             route,
-            unread: 0..self.key_count(),
+            unread: self.written.clone().into_iter(),
             again: Vec::new(),
             silence,
             last_answer: now,

@@ -12,7 +12,7 @@ mod final_reads;
 mod groups;
 mod in_flight;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use engine::groups::{Group, Groups};
 use engine::history::{EventTemplate, Processes};
@@ -80,6 +80,8 @@ pub(super) struct Clients {
     pub(super) uses_batches: bool,
     processes: Processes,
     known_keys: KnownKeys,
+    /// The numbers of the keys to which a write was sent.
+    pub(super) written: BTreeSet<u64>,
     pub(super) selector: NodeSelector,
     pub(super) nodes: usize,
     node_names: Vec<String>,
@@ -124,6 +126,7 @@ impl Clients {
             uses_batches: false,
             processes: Processes::starting_at(0),
             known_keys: KnownKeys::new(&workload),
+            written: BTreeSet::new(),
             selector: NodeSelector::default(),
             nodes: node_names.len(),
             node_names,
@@ -189,13 +192,6 @@ impl Clients {
         self.in_flight.len() == 0
     }
 
-    pub(super) fn key_count(&self) -> u64 {
-        self.groups.as_ref().map_or(
-            self.workload.key_count() + self.known_keys.inserted(),
-            Groups::key_count,
-        )
-    }
-
     /// Whether the load may have written any number of keys.
     pub(super) fn adds_keys(&self) -> bool {
         self.has_groups() || self.known_keys.inserted() > 0
@@ -238,6 +234,7 @@ impl Clients {
         let process = self.processes.take();
         let template = EventTemplate::of(process, &call, &self.workload).expect("the load has no scans");
         self.record(template.invocation(), now);
+        self.written.extend(call.is_write().then_some(key));
         let stamp = call.is_write().then(|| self.sessions.stamp()).flatten();
         let consistency = match planned {
             Some(_) if self.stale_reads => Consistency::Stale,

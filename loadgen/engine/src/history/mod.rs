@@ -22,8 +22,8 @@ use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::{Inspected, Workload};
 
-/// Called with every event of a history as it is appended, in order of time. Returning `Break` ends the load; the function is not called
-/// again after that. It runs on the load's own thread, so it must be quick.
+/// Called with every event of a history as it is appended, in order of time. Returning `Break` ends the load; the function still gets
+/// the events until then. It runs on the load's own thread, so it must be quick.
 pub type EventWatch = Box<dyn FnMut(&Event) -> ControlFlow<()> + Send>;
 
 /// The events appended since the last [`HistoryLog::take`].
@@ -80,7 +80,6 @@ impl HistoryLog {
         let now = self.clock.now().max(state.last + 1);
         (state.last, event.time) = (now, now);
         if state.watch.as_mut().is_some_and(|watch| watch(&event).is_break()) {
-            state.watch = None;
             self.ended.store(true, Ordering::Relaxed);
         }
         if self.keep {
@@ -293,7 +292,7 @@ pub async fn final_reads(
     first_process: u64,
     deadline: Instant,
 ) -> FinalReads {
-    let keys = workload.key_count();
+    let keys = (0..workload.key_count()).collect();
     let reads = ReadBack::new(
         client.clone(),
         Arc::clone(workload),

@@ -40,7 +40,8 @@ const DIFFERENCES_MAX: usize = 16;
 pub struct ReadBack {
     client: Client,
     workload: Arc<Workload>,
-    keys: u64,
+    /// The numbers of the keys.
+    keys: Vec<u64>,
     clock: RunClock,
     /// The number of concurrent reads, and the timeout of each.
     concurrency: u64,
@@ -105,17 +106,17 @@ pub enum Unread {
 }
 
 impl ReadBack {
-    /// Prepares to read the first `keys` keys of a workload. Process identifiers start at `first_process`, which must be beyond the
+    /// Prepares to read the `keys` of a workload with these numbers. Process identifiers start at `first_process`, which must be beyond the
     /// identifiers of the load.
     pub fn new(
         client: Client,
         workload: Arc<Workload>,
-        keys: u64,
+        keys: Vec<u64>,
         clock: RunClock,
         first_process: u64,
         pace: ReadPace,
     ) -> Arc<ReadBack> {
-        let (concurrency, timeout) = pace.limits(keys);
+        let (concurrency, timeout) = pace.limits(keys.len() as u64);
         Arc::new(ReadBack {
             client,
             workload,
@@ -132,15 +133,14 @@ impl ReadBack {
     /// so the time limit grows with the number of keys.
     pub async fn through_cluster(self: &Arc<Self>, deadline: Instant, idle_timeout: Duration) -> FinalReads {
         let log = Arc::new(HistoryLog::new(self.clock, true));
-        let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
+        let (next, deadline) = (Arc::new(AtomicUsize::new(0)), Arc::new(Mutex::new(deadline)));
         let mut readers = JoinSet::new();
-        for _ in 0..self.keys.min(self.concurrency) {
+        for _ in 0..self.concurrency.min(self.keys.len() as u64) {
             let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
             let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
             readers.spawn(async move {
                 let (mut unread, mut corrupt) = (Vec::new(), 0);
-                let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                for number in numbers.take_while(|number| *number < this.keys) {
+                while let Some(&number) = this.keys.get(next.fetch_add(1, Ordering::Relaxed)) {
                     match this.read_until(&deadline, &log, process, number).await {
                         Some(is_intact) => {
                             corrupt += u64::from(!is_intact);
@@ -261,7 +261,7 @@ impl ReadBack {
     ) -> (Vec<Read>, Option<Unread>) {
         let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let mut readers = JoinSet::new();
-        for _ in 0..self.keys.min(concurrency) {
+        for _ in 0..concurrency.min(self.keys.len() as u64) {
             let (this, clients, process) = (Arc::clone(&self), clients.clone(), self.new_process());
             let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
             let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));
@@ -487,7 +487,7 @@ mod tests {
             let reads = ReadBack::new(
                 client.clone(),
                 workload(),
-                100,
+                (0..100).collect(),
                 RunClock::start(),
                 0,
                 ReadPace::Usual,
@@ -507,7 +507,14 @@ mod tests {
     #[tokio::test]
     async fn only_a_node_that_has_diverged_gets_another_value_into_the_history() {
         let (cluster, client) = store([1, 2], "final", Duration::ZERO);
-        let reads = ReadBack::new(client, workload(), 2, RunClock::start(), 0, ReadPace::Usual);
+        let reads = ReadBack::new(
+            client,
+            workload(),
+            vec![0, 1],
+            RunClock::start(),
+            0,
+            ReadPace::Usual,
+        );
         let deadline = Instant::now() + Duration::from_secs(60);
         assert_eq!(
             reads.through_cluster(deadline, Duration::ZERO).await.events.len(),
@@ -536,7 +543,7 @@ mod tests {
         let reads = ReadBack::new(
             client([1, 2]),
             workload(),
-            2,
+            vec![0, 1],
             RunClock::start(),
             0,
             ReadPace::Usual,

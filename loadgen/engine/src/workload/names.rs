@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use super::text::decimal;
 
-/// Most cached names, at about fifty bytes each.
-const CACHED_MAX: u64 = 1_000_000;
+/// The memory for cached names, however many keys there are, and however long.
+const CACHE_BYTES: usize = 8 << 20;
+/// What a cached name takes beside its prefix and the zeros before its number.
+const NAME_BYTES: usize = 64;
 
 /// The names of the keys of a load.
 #[derive(Debug)]
@@ -24,7 +26,8 @@ impl KeyNames {
             digits: key_size.map_or(1, |size| size.saturating_sub(prefix.len())),
             cached: Vec::new(),
         };
-        names.cached = (0..records.min(CACHED_MAX))
+        let cached_max = CACHE_BYTES / (NAME_BYTES + prefix.len() + names.digits);
+        names.cached = (0..records.min(cached_max as u64))
             .map(|number| names.format_name(number))
             .collect();
         names
@@ -79,9 +82,10 @@ mod tests {
 
     #[test]
     fn uncached_names_have_the_same_form() {
-        let names = KeyNames::new("n-", None, CACHED_MAX + 10);
-        assert_eq!(names.cached.len() as u64, CACHED_MAX);
-        for number in [CACHED_MAX - 1, CACHED_MAX, CACHED_MAX + 9] {
+        let names = KeyNames::new("n-", None, u64::MAX);
+        let cached = names.cached.len() as u64;
+        assert!(KeyNames::new("n-", Some(4096), u64::MAX).cached.len() * 4096 <= CACHE_BYTES);
+        for number in [cached - 1, cached, cached + 9] {
             assert_eq!(*names.name(number), *format!("n-{number}"));
         }
     }

@@ -53,7 +53,7 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// Validates the configuration and prepares keys and paddings.
+    /// Validates the configuration and prepares the keys.
     pub fn new(config: WorkloadConfig, seed: u64) -> Result<Workload, WorkloadError> {
         let smallest = config.check()?;
         let random = Random::new(seed);
@@ -114,7 +114,7 @@ impl Workload {
         self.config.keys
     }
 
-    /// Name of a key; cached for the first million records.
+    /// Name of a key; cached for the first records.
     pub fn key(&self, number: u64) -> Arc<str> {
         self.names.name(number)
     }

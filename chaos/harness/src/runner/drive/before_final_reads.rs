@@ -86,7 +86,11 @@ impl Driver<'_> {
     }
 
     pub(super) fn all_keys(&self, workload: &Workload) -> Vec<Arc<str>> {
-        (0..self.keys.count()).map(|key| workload.key(key)).collect()
+        self.keys
+            .written()
+            .into_iter()
+            .map(|key| workload.key(key))
+            .collect()
     }
 
     pub(super) fn readers(&self, damage: &DamageLog, record: &RunRecord) -> Result<Readers, Failure> {

@@ -1,4 +1,4 @@
-//! After the load: reads every key, writes once more, waits until all nodes agree, and reads the keys at each of them.
+//! After the load: reads every written key, writes once more, waits until all nodes agree, and reads the keys at each of them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,7 +82,7 @@ impl Driver<'_> {
         let keys = ReadBack::new(
             plan.client,
             Arc::clone(workload),
-            self.keys.count(),
+            self.keys.written(),
             self.clock,
             process,
             self.read_pace(),

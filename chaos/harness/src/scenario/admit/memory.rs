@@ -10,27 +10,10 @@ use crate::scenario::Scenario;
 use crate::scenario::memory::MemoryEstimate;
 use crate::testbed::Engine;
 
-/// Nobody watches a run of this length, and it shares its machine with whatever else the night brings.
-const LONG_RUN: Duration = Duration::from_secs(8 * 3600);
-const LONG_RUN_BYTES_MAX: u64 = 1 << 30;
-
-/// How much memory the user lets a run have.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum MemoryAllowance {
-    /// What this process can get, and for a long run at most [`LONG_RUN_BYTES_MAX`].
-    #[default]
-    Usual,
-    /// What this process can get: the run has been made before.
-    Repeated,
-    /// `--max-memory`. It may be more than the machine has, which may swap.
-    Bytes(u64),
-}
-
 /// Where a limit comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
     System(LimitedBy),
-    LongRun,
     Flag,
 }
 
@@ -46,6 +29,9 @@ pub(crate) struct Shortage {
     rate_max: u64,
     /// Whether this process can get what is needed.
     is_available: bool,
+    /// Whether the cluster is known only by its URL, and whether its faults are then made by hand. `chaos drill` has fewer flags.
+    is_drill: bool,
+    is_manual_drill: bool,
 }
 
 /// Why a run does not fit. `system` is the limit of this process.
@@ -56,13 +42,9 @@ pub(super) fn shortage(
 ) -> Option<Shortage> {
     let (needed, length) = (scenario.memory(engine), scenario.expected_length());
     let of_system = system.map(|(bytes, by)| (bytes, Source::System(by)));
-    let (limit, source) = match scenario.memory_allowance {
-        MemoryAllowance::Bytes(bytes) => (bytes, Source::Flag),
-        MemoryAllowance::Usual if length >= LONG_RUN => of_system
-            .filter(|(bytes, _)| *bytes < LONG_RUN_BYTES_MAX)
-            .unwrap_or((LONG_RUN_BYTES_MAX, Source::LongRun)),
-        MemoryAllowance::Usual | MemoryAllowance::Repeated => of_system?,
-    };
+    // It may be more than the machine has, which may swap.
+    let of_flag = scenario.max_memory.map(|bytes| (bytes, Source::Flag));
+    let (limit, source) = of_flag.or(of_system)?;
     let (rate, _) = scenario.expected_rate();
     let fits = |length, rate| scenario.memory_at(engine, length, rate) <= limit;
     (needed.bytes > limit).then(|| Shortage {
@@ -75,6 +57,8 @@ pub(super) fn shortage(
         }),
         rate_max: highest(rate as u64, |rate| fits(length, rate as f64)),
         is_available: system.is_none_or(|(bytes, _)| needed.bytes <= bytes),
+        is_drill: scenario.is_drill(),
+        is_manual_drill: scenario.is_manual_drill(),
     })
 }
 
@@ -100,29 +84,34 @@ impl Shortage {
             Source::System(LimitedBy::Machine) => format!("this machine has {limit}"),
             Source::System(LimitedBy::ControlGroup) => format!("its cgroup allows {limit}"),
             Source::System(LimitedBy::ResourceLimit) => format!("`ulimit` allows {limit}"),
-            Source::LongRun => format!(
-                "a run of {} or more gets {limit} by default",
-                seconds_text(LONG_RUN.as_secs())
-            ),
             Source::Flag => format!("--max-memory allows {limit}"),
         };
         let (length, needed) = (seconds_text(self.length.as_secs()), self.needed);
         let why = format!(
             "a run of {length} needs {needed} for its history and the samples of its nodes, but {but}"
         );
+        let shorter = match self.is_drill && !self.is_manual_drill {
+            true => format!(
+                "shorten it to {}m, with fewer faults or less time between them",
+                self.minutes_max
+            ),
+            false => format!("shorten it (--duration {}m)", self.minutes_max),
+        };
         let ways = [
-            (self.minutes_max > 0).then(|| format!("shorten it (--duration {}m)", self.minutes_max)),
+            (self.minutes_max > 0).then_some(shorter),
             (self.rate_max > 0).then(|| format!("lower the rate (--rate {})", self.rate_max)),
-            Some("make many short runs (`chaos hunt`, or --repeat)".to_owned()),
+            (!self.is_drill).then(|| "make many short runs (`chaos hunt`, or --repeat)".to_owned()),
         ];
-        let ways: Vec<String> = ways.into_iter().flatten().collect();
+        let mut ways: Vec<String> = ways.into_iter().flatten().collect();
         let flag = format!("--max-memory {}GiB", needed.bytes.div_ceil(1 << 30));
-        let last = if self.is_available {
+        ways.push(if self.is_drill && self.source != Source::Flag {
+            "run it where it gets more memory".to_owned()
+        } else if self.is_available {
             format!("raise the limit ({flag})")
         } else {
             format!("try it although this process cannot get so much ({flag})")
-        };
-        (why, format!("{}, or {last}", ways.join(", ")))
+        });
+        (why, ways.join(", or "))
     }
 }
 
@@ -141,25 +130,21 @@ mod tests {
     }
 
     #[test]
-    fn the_lowest_limit_applies_unless_the_user_sets_one() {
-        use MemoryAllowance::{Bytes, Repeated, Usual};
+    fn the_limit_of_the_system_applies_unless_the_user_sets_one() {
         let (small, by_group) = (
             Some((GIB / 2, LimitedBy::ControlGroup)),
             Source::System(LimitedBy::ControlGroup),
         );
         for (duration, allowance, system, expected) in [
-            ("8h", Usual, LARGE_MACHINE, Some(Source::LongRun)),
-            ("8h", Usual, None, Some(Source::LongRun)),
-            ("8h", Usual, small, Some(by_group)),
-            ("8h", Repeated, LARGE_MACHINE, None),
-            ("8h", Bytes(100 * GIB), small, None),
-            ("7h", Usual, LARGE_MACHINE, None),
-            ("1h", Usual, small, Some(by_group)),
-            ("1h", Bytes(GIB / 2), LARGE_MACHINE, Some(Source::Flag)),
-            ("1m", Usual, small, None),
+            ("8h", None, LARGE_MACHINE, None),
+            ("8h", None, None, None),
+            ("8h", Some(100 * GIB), small, None),
+            ("1h", None, small, Some(by_group)),
+            ("1h", Some(GIB / 2), LARGE_MACHINE, Some(Source::Flag)),
+            ("1m", None, small, None),
         ] {
             let mut scenario = scenario(duration, "faults: random");
-            scenario.memory_allowance = allowance;
+            scenario.max_memory = allowance;
             let found = shortage(&scenario, Engine::Process, system).map(|shortage| shortage.source);
             assert_eq!(found, expected, "{duration}, {allowance:?}, {system:?}");
         }
@@ -169,7 +154,7 @@ mod tests {
     fn what_a_refusal_advises_is_admitted() {
         let refused = |minutes: u64, rate: u64| {
             let mut scenario = scenario(&format!("{minutes}m"), &format!("workload: {{ rate: {rate}/s }}"));
-            scenario.memory_allowance = MemoryAllowance::Bytes(GIB);
+            scenario.max_memory = Some(GIB);
             shortage(&scenario, Engine::Sim, LARGE_MACHINE)
         };
         let first = refused(60, 2000).unwrap();
@@ -182,7 +167,14 @@ mod tests {
     #[test]
     fn a_load_that_ends_with_its_episodes_is_short_whatever_its_duration() {
         let episodes = "episodes: [{ name: a, times: 20, steps: [{ kill: { target: leader, for: 2T } }] }]";
-        let refused = |rest: &str| shortage(&scenario("24h", rest), Engine::Process, LARGE_MACHINE).is_some();
+        let refused = |rest: &str| {
+            shortage(
+                &scenario("24h", rest),
+                Engine::Process,
+                Some((GIB, LimitedBy::Machine)),
+            )
+            .is_some()
+        };
         assert!(!refused(episodes));
         assert!(refused(&format!("{episodes}\nfaults: random")));
         assert!(refused("faults: { episodes: 1 }") && refused("workload: { closed: true }"));

@@ -30,7 +30,6 @@ use crate::syntax::{self, Condition, Target};
 use crate::testbed::Engine;
 use crate::workloads;
 
-pub(crate) use memory::MemoryAllowance;
 pub(crate) use network::admit_here;
 pub(crate) use refusal::Refusal;
 pub(super) use site::Site;

@@ -63,7 +63,7 @@ const FORMAT: u32 = 1;
 /// The outcome of the state that is kept in a directory, if one is.
 pub(crate) fn outcome_of_kept_state(directory: &Path) -> Option<Outcome> {
     let state: Option<KeptState> =
-        serde_json::from_slice(&std::fs::read(directory.join(CRASH_STATE_FILE)).ok()?).ok();
+        serde_json::from_slice(&edges::input::read_document(&directory.join(CRASH_STATE_FILE)).ok()?).ok();
     // The run says what is wrong with a file that cannot be read.
     Some(if state.is_some_and(|state| state.is_loss) {
         Outcome::Violation
@@ -108,7 +108,10 @@ impl Driver<'_> {
             ..TriedStates::default()
         };
         testbed.end_for_crash_states().await;
-        let numbers = (0..self.keys.count())
+        let numbers = self
+            .keys
+            .written()
+            .into_iter()
             .map(|number| (input.workload.key(number).to_string(), number))
             .collect();
         let writes = Writes::of(
@@ -181,7 +184,7 @@ impl Driver<'_> {
         let reader = ReadBack::new(
             client,
             Arc::clone(workload),
-            self.keys.count(),
+            self.keys.written(),
             self.clock,
             0,
             self.read_pace(),
@@ -500,7 +503,7 @@ impl Trials<'_> {
     async fn try_kept(&mut self, directory: &Path) -> Result<(), Failure> {
         let file = directory.join(CRASH_STATE_FILE);
         let unreadable = |why: String| ClusterError::here(format!("cannot read {}: {why}", file.display()));
-        let text = std::fs::read(&file).map_err(|error| unreadable(error.to_string()))?;
+        let text = edges::input::read_document(&file).map_err(|error| unreadable(error.to_string()))?;
         let state: KeptState =
             serde_json::from_slice(&text).map_err(|error| unreadable(error.to_string()))?;
         if state.format != FORMAT {
