@@ -383,3 +383,25 @@ async fn isolating_a_node_cuts_all_its_links_and_no_others() {
     }
     proxy.shutdown().await;
 }
+
+#[tokio::test]
+async fn toxics_with_one_budget_share_their_rate_also_between_proxies() {
+    let rig = Rig::new(1).await;
+    let upstream = rig.upstream.local_addr().unwrap().to_string();
+    let other = rig.proxy.create_at("q", "127.0.0.1:0", &upstream).await.unwrap();
+    for proxy in ["p", "q"] {
+        let mut toxic = Toxic::new(Stream::Upstream, ToxicKind::Bandwidth { rate_kb_per_s: 100 });
+        toxic.budget = Some("link".to_owned());
+        rig.proxy.add_toxic(proxy, toxic).await.unwrap();
+    }
+    let (began, mut pairs) = (std::time::Instant::now(), Vec::new());
+    for address in [rig.addr, other].repeat(4) {
+        let mut client = TcpStream::connect(address).await.unwrap();
+        client.write_all(&[7; 5000]).await.unwrap();
+        pairs.push((client, rig.upstream.accept().await.unwrap().0));
+    }
+    for (_, server) in &mut pairs {
+        assert_eq!(receive(server, 5000).await, [7; 5000]);
+    }
+    assert!(began.elapsed() >= Duration::from_millis(380), "40 kB at 100 KB/s");
+}

@@ -72,6 +72,7 @@ impl TestChain {
             toxic,
             id: self.last_id,
             revision: self.last_id,
+            budget: None,
         }));
     }
 
@@ -86,6 +87,7 @@ impl TestChain {
             toxic,
             id: old.id,
             revision: self.last_id,
+            budget: None,
         });
         self.apply(ms);
     }

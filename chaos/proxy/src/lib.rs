@@ -12,6 +12,7 @@
 //! and a [`tunnel`] does so through an agent. [`netns`] makes a network namespace for each node, and a [`network`] leads the nodes in them
 //! to their proxies.
 
+mod budget;
 mod chain;
 #[cfg(test)]
 mod chain_tests;

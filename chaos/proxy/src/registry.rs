@@ -167,6 +167,11 @@ impl Registry {
     /// Adds a toxic after the existing ones.
     pub async fn add_toxic(&self, proxy: &str, toxic: Toxic) -> Result<(), ProxyError> {
         let mut state = self.open_state().await?;
+        let budget = toxic.budget.as_ref().map(|name| {
+            let mut others = state.entries.values().flat_map(|entry| &entry.toxics);
+            let sharing = others.find(|other| other.toxic.budget.as_ref() == Some(name));
+            sharing.and_then(|other| other.budget.clone()).unwrap_or_default()
+        });
         let entry = state.entry(proxy)?;
         if entry
             .toxics
@@ -183,6 +188,7 @@ impl Registry {
             toxic,
             id,
             revision: id,
+            budget,
         }));
         entry.publish_toxics().await;
         Ok(())
@@ -219,6 +225,7 @@ impl Registry {
             toxic,
             id: old.id,
             revision,
+            budget: old.budget.clone(),
         });
         entry.publish_toxics().await;
         Ok(())

@@ -11,6 +11,7 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
+use super::budget::Budget;
 use super::seed::ConnectionSeed;
 use super::{Toxic, ToxicKind};
 
@@ -22,7 +23,7 @@ const OTHER_CHUNKS_MAX: usize = 1;
 
 /// Longest pause between two parts of a chunk at a low rate, so that a big chunk trickles through instead of arriving
 /// all at once.
-const BANDWIDTH_SLICE: Duration = Duration::from_millis(100);
+const BANDWIDTH_SLICE_MS: u64 = 100;
 
 /// A toxic installed on a proxy.
 #[derive(Debug)]
@@ -32,6 +33,8 @@ pub(super) struct InstalledToxic {
     pub(super) id: u64,
     /// The revision of the toxic, unique on the proxy; changes with every update.
     pub(super) revision: u64,
+    /// The budget that the toxic names.
+    pub(super) budget: Option<Budget>,
 }
 
 /// How one direction of a connection ends.
@@ -80,12 +83,11 @@ enum StageState {
         due: Option<Instant>,
     },
     Bandwidth {
-        /// Delay still owed for the bytes so far; negative after a late wake-up.
-        owed_ns: i64,
-        /// When the head began to wait, and when it is due.
-        waiting: Option<(Instant, Instant)>,
-        /// Whether `owed_ns` includes the head.
-        charged: bool,
+        budget: Budget,
+        /// When the next part of the head is due, once it has its share of the budget.
+        due: Option<Instant>,
+        /// How long after its time the last part was sent.
+        late: Duration,
     },
     SlowClose {
         due: Option<Instant>,
@@ -195,7 +197,7 @@ impl Stage {
         let mut rng = seed.rng(&installed);
         let is_affected = rng.random::<f32>() < installed.toxic.toxicity;
         let state = if is_affected {
-            initial_state(&installed.toxic.kind, now)
+            initial_state(&installed, now)
         } else {
             StageState::Pass
         };
@@ -255,10 +257,10 @@ impl Stage {
         }
         match &self.state {
             StageState::Pass | StageState::LimitData { .. } => None,
-            StageState::Latency { due } | StageState::SlowClose { due } | StageState::ResetPeer { due } => {
-                *due
-            }
-            StageState::Bandwidth { waiting, .. } => waiting.map(|(_, until)| until),
+            StageState::Latency { due }
+            | StageState::Bandwidth { due, .. }
+            | StageState::SlowClose { due }
+            | StageState::ResetPeer { due } => *due,
             StageState::Timeout => self.deadline(),
             StageState::Slicer { not_before, .. } => (!inbox.is_empty()).then_some(*not_before),
         }
@@ -273,8 +275,7 @@ impl Stage {
         context: &mut StepContext<'_>,
     ) {
         let in_progress = match &self.state {
-            StageState::Latency { due } => due.is_some(),
-            StageState::Bandwidth { charged, .. } => *charged,
+            StageState::Latency { due } | StageState::Bandwidth { due, .. } => due.is_some(),
             StageState::Slicer { pieces, .. } => !pieces.is_empty(),
             _ => false,
         };
@@ -337,12 +338,7 @@ impl Stage {
     }
 
     fn step_bandwidth(&mut self, context: &mut StepContext<'_>, rate_kb_per_s: u64) -> bool {
-        let StageState::Bandwidth {
-            owed_ns,
-            waiting,
-            charged,
-        } = &mut self.state
-        else {
+        let StageState::Bandwidth { budget, due, late } = &mut self.state else {
             return false;
         };
         let mut moved = false;
@@ -355,35 +351,16 @@ impl Stage {
             if rate_kb_per_s == 0 {
                 break;
             }
-            let len = item.len();
-            if !*charged {
-                *owed_ns =
-                    owed_ns.saturating_add((len as i64).saturating_mul(1_000_000) / clamp(rate_kb_per_s));
-                *charged = true;
-            }
             // A kilobyte a second is a byte a millisecond.
-            let part_bytes_max = usize::try_from(rate_kb_per_s.saturating_mul(100)).unwrap_or(usize::MAX);
-            let wait = if len > part_bytes_max {
-                BANDWIDTH_SLICE
-            } else {
-                Duration::from_nanos((*owed_ns).max(0) as u64)
-            };
-            let (from, until) = *waiting.get_or_insert((
-                context.now,
-                add_delay(context.now, wait).unwrap_or(context.now + FOREVER),
-            ));
-            if until > context.now {
+            let len = (item.len() as u64).min(rate_kb_per_s.saturating_mul(BANDWIDTH_SLICE_MS));
+            let time = Duration::from_nanos(len * 1_000_000 / rate_kb_per_s);
+            // Wake-ups are never exact: credit the lateness to the next bytes.
+            let at = *due.get_or_insert_with(|| budget.reserve(context.now - *late, time));
+            if at > context.now {
                 break;
             }
-            // Wake-ups are never exact: credit the lateness to the next bytes.
-            *owed_ns = owed_ns.saturating_sub(nanos(context.now - from));
-            *waiting = None;
-            if len > part_bytes_max {
-                context.forward_part(part_bytes_max);
-            } else {
-                context.forward();
-                *charged = false;
-            }
+            (*due, *late) = (None, context.now - at);
+            context.forward_part(len as usize);
             moved = true;
         }
         moved
@@ -503,13 +480,13 @@ impl Stage {
 /// Longer than any run; stands in for delays that would overflow the clock.
 const FOREVER: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 
-fn initial_state(kind: &ToxicKind, now: Instant) -> StageState {
-    match kind {
+fn initial_state(installed: &InstalledToxic, now: Instant) -> StageState {
+    match installed.toxic.kind {
         ToxicKind::Latency { .. } => StageState::Latency { due: None },
         ToxicKind::Bandwidth { .. } => StageState::Bandwidth {
-            owed_ns: 0,
-            waiting: None,
-            charged: false,
+            budget: installed.budget.clone().unwrap_or_default(),
+            due: None,
+            late: Duration::ZERO,
         },
         ToxicKind::SlowClose { .. } => StageState::SlowClose { due: None },
         ToxicKind::Timeout { .. } => StageState::Timeout,
@@ -567,12 +544,4 @@ fn add_delay(from: Instant, by: Duration) -> Option<Instant> {
 
 fn millis(ms: u64) -> Duration {
     Duration::from_millis(ms)
-}
-
-fn nanos(duration: Duration) -> i64 {
-    i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)
-}
-
-fn clamp(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
 }

@@ -180,6 +180,10 @@ pub struct Toxic {
     pub toxicity: f32,
     /// Type and attributes.
     pub kind: ToxicKind,
+    /// For `bandwidth`: the name of a budget. All connections under toxics with this budget then have the rate together. Toxiproxy has no
+    /// such thing, and gives the rate to each connection.
+    #[serde(default)]
+    pub budget: Option<String>,
 }
 
 impl Toxic {
@@ -190,6 +194,7 @@ impl Toxic {
             stream,
             toxicity: 1.0,
             kind,
+            budget: None,
         }
     }
 

@@ -379,6 +379,13 @@ fn slow_a_run_can_use_the_api_of_a_toxiproxy_server() {
     let scenario =
         format!("name: links\nduration: 6s\nworkload: {{ rate: 200/s, clients: 16 }}\nfaults:\n{faults}");
     scratch.pass_in_time(&scenario, &["--toxiproxy", &format!("http://{address}")]);
+    let narrow = Scratch::new();
+    let scenario = "name: narrow\nduration: 2s\nfaults: [{ bandwidth: { target: n1, rate: 50KB/s, at: 500ms, for: 1s } }]\n";
+    let output = narrow.run(&narrow.write(scenario), &["--toxiproxy", &address.to_string()]);
+    assert!(
+        text(&output.stdout).contains("`bandwidth` to each connection"),
+        "{output:?}"
+    );
     drop(done);
     let left = server.join().unwrap();
     assert!(

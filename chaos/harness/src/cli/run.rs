@@ -302,6 +302,9 @@ pub(super) fn options(
     if let Some(url) = &arguments.toxiproxy {
         command.extend(["--toxiproxy".to_owned(), url.clone()]);
     }
+    if let Some(address) = arguments.proxy_api {
+        command.extend(["--proxy-api".to_owned(), address.to_string()]);
+    }
     if arguments.strict {
         command.push("--strict".to_owned());
     }

@@ -20,7 +20,7 @@ fields! {
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
-        /// Bandwidth of each link in each direction, 1KB/s to 100MB/s.
+        /// Bandwidth of each link in each direction, for all its connections together: 1KB/s to 100MB/s.
         rate: Spanned<ByteRate>,
     }
 }

@@ -12,7 +12,7 @@ use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderName, StatusCode, header};
-use axum::middleware::{Next, from_fn};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use proxy::default_name;
@@ -24,7 +24,7 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
+use super::{ManualChanges, ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
 
 /// The API version implemented here, and the implementation.
 const VERSION_BODY: &str = r#"{"version": "2.12.0+whitewater"}"#;
@@ -40,12 +40,20 @@ pub(super) struct ApiTask {
 }
 
 impl ApiTask {
-    pub(super) fn start(listener: TcpListener, registry: Arc<Registry>) -> Self {
+    pub(super) fn start(
+        listener: TcpListener,
+        registry: Arc<Registry>,
+        changes: Option<Arc<ManualChanges>>,
+    ) -> Self {
+        let router = match changes {
+            Some(changes) => router(registry).layer(from_fn_with_state(changes, note_changes)),
+            None => router(registry),
+        };
         let (stop, shutdown) = oneshot::channel::<()>();
         let mut task = JoinSet::new();
         task.spawn(async move {
             // Only a graceful shutdown waits for the tasks of the connections.
-            let served = axum::serve(listener, router(registry))
+            let served = axum::serve(listener, router)
                 .with_graceful_shutdown(async move {
                     let _ = shutdown.await;
                 })
@@ -101,6 +109,22 @@ async fn reject_browsers(request: Request, next: Next) -> Response {
         return plain_text(StatusCode::FORBIDDEN, "User agent not allowed\n".to_owned());
     }
     next.run(request).await
+}
+
+async fn note_changes(State(changes): State<Arc<ManualChanges>>, request: Request, next: Next) -> Response {
+    if request.method().is_safe() {
+        return next.run(request).await;
+    }
+    // A client that hangs up must not cancel the note of what it has changed.
+    let noted = tokio::spawn(async move { changes.note(next.run(request)).await }).await;
+    noted.ok().flatten().unwrap_or_else(|| {
+        let message = "the proxies of a run take changes only during its load".to_owned();
+        ApiError {
+            status: StatusCode::CONFLICT,
+            message,
+        }
+        .into_response()
+    })
 }
 
 type ApiResult = Result<Response, ApiError>;
@@ -268,6 +292,7 @@ async fn toxic_create(State(registry): RegistryState, Path(proxy): Path<String>,
         stream,
         toxicity: input.toxicity.unwrap_or(1.0),
         kind,
+        budget: None,
     };
     registry.add_toxic(&proxy, toxic.clone()).await?;
     json(StatusCode::OK, &ToxicBody::of(&toxic))

@@ -15,20 +15,21 @@
 //! * Without a host, a proxy listens on IPv4.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, OnceLock, PoisonError};
 
 use hosts::sockets::Callers;
 use proxy::{ProxyChange, Registry, check_name};
 use tokio::net::TcpListener;
 
 use super::api::ApiTask;
-use super::{Counters, ProxyError, ProxyInfo, Toxic};
+use super::{Counters, ManualChanges, ProxyError, ProxyInfo, Toxic};
 
 /// A fault proxy server in this process. Connections run on the tokio runtime on which their proxy was created.
 #[derive(Debug)]
 pub struct Embedded {
     registry: Arc<Registry>,
     apis: std::sync::Mutex<Vec<ApiTask>>,
+    manual_changes: OnceLock<Arc<ManualChanges>>,
 }
 
 impl Embedded {
@@ -42,6 +43,7 @@ impl Embedded {
         Self {
             registry: Arc::new(Registry::new(callers, seed)),
             apis: std::sync::Mutex::default(),
+            manual_changes: OnceLock::new(),
         }
     }
 
@@ -150,12 +152,23 @@ impl Embedded {
     /// inspect and change these proxies.
     pub fn serve_api(&self, listener: TcpListener) -> std::io::Result<SocketAddr> {
         let addr = listener.local_addr()?;
-        let task = ApiTask::start(listener, Arc::clone(&self.registry));
+        let task = ApiTask::start(listener, Arc::clone(&self.registry), self.manual_changes());
         self.apis
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .push(task);
         Ok(addr)
+    }
+
+    /// Like [`Self::serve_api`], for the proxies of a run, whose record has to have all changes.
+    pub(crate) fn serve_api_of_run(&self, listener: TcpListener) -> std::io::Result<SocketAddr> {
+        let new = || Arc::new(ManualChanges::new(Arc::clone(&self.registry)));
+        self.manual_changes.get_or_init(new);
+        self.serve_api(listener)
+    }
+
+    pub(super) fn manual_changes(&self) -> Option<Arc<ManualChanges>> {
+        self.manual_changes.get().cloned()
     }
 
     /// Closes every listener, connection and task, and waits for them. Later calls return [`ProxyError::ShutDown`].

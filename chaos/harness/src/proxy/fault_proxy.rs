@@ -3,9 +3,10 @@
 //! It is an enum, not a trait object: the calls are async, and there is no need for other implementations.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use super::request::ProxyRequest;
-use super::{Counters, Embedded, OnHosts, ProxyError, ProxyInfo, Remote, Toxic};
+use super::{Counters, Embedded, ManualChanges, OnHosts, ProxyError, ProxyInfo, Remote, Toxic};
 use crate::agent::Agent;
 
 /// Where the fault proxies run.
@@ -50,6 +51,19 @@ impl FaultProxy {
     /// Whether `reset_peer` also resets connections that are already open. The Go server closes those with FIN.
     pub(crate) fn resets_open_connections(&self) -> bool {
         matches!(self, Self::Embedded(_) | Self::OnHosts(_))
+    }
+
+    /// Whether connections can share a [budget](Toxic::budget) of bandwidth.
+    pub(crate) fn has_budgets(&self) -> bool {
+        !matches!(self, Self::Remote(_))
+    }
+
+    /// The changes through the HTTP API, if the run serves it.
+    pub(crate) fn manual_changes(&self) -> Option<Arc<ManualChanges>> {
+        match self {
+            Self::Embedded(embedded) => embedded.manual_changes(),
+            Self::OnHosts(_) | Self::Remote(_) => None,
+        }
     }
 
     /// Whether the proxies [count](Self::counters) their traffic.

@@ -13,6 +13,7 @@
 //! connections alike. Bytes within a connection are never reordered, and are lost only where a toxic drops them.
 
 mod api;
+mod by_hand;
 #[cfg(feature = "toxiproxy")]
 mod client_crate;
 mod cut;
@@ -26,6 +27,7 @@ mod remote_worker;
 mod request;
 mod server_address;
 
+pub(crate) use by_hand::{ManualChanges, ManualFault};
 pub use cut::CutMode;
 pub use embedded::Embedded;
 pub use fault_proxy::FaultProxy;

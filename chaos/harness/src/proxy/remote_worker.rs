@@ -347,6 +347,7 @@ impl Worker {
             stream: response.stream.parse()?,
             toxicity: response.toxicity,
             kind,
+            budget: None,
         })
     }
 

@@ -222,7 +222,7 @@ async fn serve_api(proxy: &FaultProxy, address: Option<SocketAddr>) -> Result<Op
     };
     let failed = |error| Failure::Api(address, error);
     let listener = TcpListener::bind(address).await.map_err(failed)?;
-    embedded.serve_api(listener).map(Some).map_err(failed)
+    embedded.serve_api_of_run(listener).map(Some).map_err(failed)
 }
 
 /// The cluster that the scenario needs.

@@ -75,6 +75,9 @@ fn doubt(record: &RunRecord, operations: u64) -> Option<String> {
     if let LoadVerdict::GeneratorBound(why) = &period.load.verdict {
         return Some(format!("the load generator was the bottleneck ({why})"));
     }
+    if record.was_tampered_with() {
+        return Some("the links were changed through --proxy-api".to_owned());
+    }
     let stalled = stalled(&record.stalls, period.started, period.ended);
     let share = stalled as f64 / period.ended.saturating_sub(period.started).max(1) as f64;
     let in_stalls = (share * period.load.counts.total() as f64).ceil() as u64;

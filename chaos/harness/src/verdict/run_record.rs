@@ -206,6 +206,12 @@ impl RunRecord {
         self.episodes.waits.iter().find(|wait| !wait.has_ended)
     }
 
+    /// Whether somebody has added faults to those of the scenario, through `--proxy-api`. A drill is about the faults that are made by hand.
+    pub(super) fn was_tampered_with(&self) -> bool {
+        let by_hand = crate::fault::Fault::by_hand();
+        !self.is_external && self.plan.iter().any(|fault| fault.kind == by_hand)
+    }
+
     /// These nodes without the overdue ones.
     pub(crate) fn awaited(&self, mut nodes: Vec<String>) -> Vec<String> {
         nodes.retain(|node| !self.overdue_nodes.contains(node));

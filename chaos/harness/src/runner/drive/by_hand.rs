@@ -1,13 +1,16 @@
-//! A drill whose faults somebody makes by hand. The run takes them from what the cluster shows, and the user ends it.
+//! Faults that somebody makes by hand. A drill takes them from what the cluster shows, and the user ends it. Other runs learn of them from
+//! the API of their proxies.
 
 use std::time::Duration;
 
-use record::{FaultWindow, Recovery};
+use record::{FaultWindow, Nanos, Recovery};
 use tokio::sync::watch;
 
 use super::{Driver, Run, RunEvent};
+use crate::analysis::Period;
 use crate::fault::{Fault, PlannedFault};
 use crate::monitor::Disturbance;
+use crate::proxy::ManualFault;
 use crate::syntax::{Span, Target, to_nanos};
 use crate::testbed::{Deviation, Processes, Testbed, evidence_of};
 use crate::verdict::RunRecord;
@@ -33,50 +36,71 @@ impl Driver<'_> {
             return;
         }
         let timeout = to_nanos(self.run.scenario.workload.timeout.0);
-        for (number, Disturbance { period, signs }) in
-            self.monitor.signs().disturbances().into_iter().enumerate()
-        {
-            // An operation fails up to a timeout after the fault.
-            let from = period.from.saturating_sub(timeout).max(record.load.started);
-            let is_over = period.until + timeout < record.load.ended;
-            let kind = Fault::by_hand();
+        for Disturbance { period, signs } in self.monitor.signs().disturbances() {
             if self.monitor.signs().all_fell_silent(period) {
                 record
                     .deviations
                     .push((record.windows.len(), Deviation::AllFellSilent));
             }
-            record.evidence_counts.push(signs.len());
-            record.windows.push(FaultWindow {
-                kind: kind.name().to_owned(),
-                label: format!(
-                    "{} at {}",
-                    kind.describe(""),
-                    Span(Duration::from_secs(Duration::from_nanos(period.from).as_secs()))
-                ),
-                targets: self.service.names(),
-                injecting: from,
-                injected: Some(from),
-                healing: is_over.then_some(period.until),
-                healed: is_over.then_some(period.until),
-                evidence: signs.into_iter().map(|sign| evidence_of(true, sign)).collect(),
-                recovery: Recovery::default(),
-            });
-            record.plan.push(PlannedFault {
-                at: Duration::from_nanos(from),
-                length: Duration::from_nanos(period.until - from),
-                when: None,
-                until: None,
-                kind,
-                target: Target::All,
-                of: None,
-                fault: number,
-                repetition: 0,
-            });
+            // An operation fails up to a timeout after the fault.
+            let from = period.from.saturating_sub(timeout).max(record.load.started);
+            let is_over = period.until + timeout < record.load.ended;
+            self.add_manual_fault(record, from, period, is_over, signs);
         }
         if record.windows.is_empty() {
             let note =
                 "no fault was seen: the leader stayed, every node kept answering, and no operation failed";
             testbed.errors().notes.push(note.to_owned());
         }
+    }
+
+    /// Adds the faults that were made through `--proxy-api`.
+    pub(super) fn record_changes_of_proxies(&self, faults: Vec<ManualFault>, record: &mut RunRecord) {
+        for ManualFault { from, until, changes } in faults {
+            let period = Period {
+                from: self.clock.nanos_of(from),
+                until: until.map_or_else(|| self.clock.now(), |until| self.clock.nanos_of(until)),
+            };
+            self.add_manual_fault(record, period.from, period, until.is_some(), changes);
+        }
+    }
+
+    /// Adds a fault that has shown these `signs` in a `period`, and may have begun as early as `from`.
+    fn add_manual_fault(
+        &self,
+        record: &mut RunRecord,
+        from: Nanos,
+        period: Period,
+        is_over: bool,
+        signs: Vec<String>,
+    ) {
+        let kind = Fault::by_hand();
+        record.evidence_counts.push(signs.len());
+        record.windows.push(FaultWindow {
+            kind: kind.name().to_owned(),
+            label: format!(
+                "{} at {}",
+                kind.describe(""),
+                Span(Duration::from_secs(Duration::from_nanos(period.from).as_secs()))
+            ),
+            targets: self.service.names(),
+            injecting: from,
+            injected: Some(from),
+            healing: is_over.then_some(period.until),
+            healed: is_over.then_some(period.until),
+            evidence: signs.into_iter().map(|sign| evidence_of(true, sign)).collect(),
+            recovery: Recovery::default(),
+        });
+        record.plan.push(PlannedFault {
+            at: Duration::from_nanos(from),
+            length: Duration::from_nanos(period.until - from),
+            when: None,
+            until: None,
+            kind,
+            target: Target::All,
+            of: None,
+            fault: record.plan.len(),
+            repetition: 0,
+        });
     }
 }

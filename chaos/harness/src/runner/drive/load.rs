@@ -241,6 +241,10 @@ impl Driver<'_> {
         let compares_slowly = !scenario.episodes.is_empty() && scenario.cluster.target.file().is_some();
         let _slow = compares_slowly.then(|| self.monitor.compare_slowly(scenario.failover_time_or_nominal()));
         let (load, ()) = tokio::join!(load, inject_faults);
+        let through_api = match testbed.cluster().proxy().manual_changes() {
+            Some(changes) => changes.close().await,
+            None => Vec::new(),
+        };
         // Paused nodes stay as they are, but an external cluster keeps running.
         if self.online.halt().is_none() || self.run.is_external() {
             faults.heal_all(testbed).await;
@@ -249,6 +253,7 @@ impl Driver<'_> {
         faults.injector.collect_proofs(testbed);
         let (mut record, final_read_input) = self.record_of(load?, faults);
         record.interrupted_at = interrupted_at;
+        self.record_changes_of_proxies(through_api, &mut record);
         Ok((record, final_read_input))
     }
 

@@ -146,6 +146,9 @@ pub(super) async fn drive(
     let guarantees = scenario.guarantees(&settings_in_force);
     // Syncs the disks, so that no power cut loses what the nodes wrote during their start.
     testbed.sync_disks().await?;
+    if let Some(changes) = testbed.cluster().proxy().manual_changes() {
+        changes.open().await;
+    }
     (run.on_event)(RunEvent::Ready { proxy_api });
 
     // Time 0 of the run is the start of its load.

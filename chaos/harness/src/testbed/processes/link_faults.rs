@@ -52,6 +52,8 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             Err(_) => probe::Proof::default(),
             Ok(()) => {
                 injection.evidence.extend(links::proxy_limitation(proxy, fault));
+                let note = links::proxy_note(proxy, fault).filter(|note| !self.errors.notes.contains(note));
+                self.errors.notes.extend(note);
                 probe::Proof::begin(
                     proxy.clone(),
                     fault.symptom,

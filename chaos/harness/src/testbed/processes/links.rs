@@ -106,7 +106,12 @@ pub(super) fn changes(cluster: &Cluster, number: usize, fault: &LinkFault, nodes
             Some(kind) => {
                 for stream in streams {
                     let name = format!("fault{number}_{stream}");
-                    add(ChangeKind::Toxic(Toxic::new(*stream, kind).named(name)));
+                    let mut toxic = Toxic::new(*stream, kind).named(name);
+                    // A link has a proxy for each port of its node.
+                    if matches!(kind, ToxicKind::Bandwidth { .. }) && cluster.proxy().has_budgets() {
+                        toxic.budget = Some(format!("{} from {:?} to {}", toxic.name, link.from, link.to));
+                    }
+                    add(ChangeKind::Toxic(toxic));
                 }
             }
             // Disabling a proxy affects both directions, so one change is enough.
@@ -146,6 +151,14 @@ pub(super) fn proxy_limitation(proxy: &FaultProxy, fault: &LinkFault) -> Option<
     let what = "toxiproxy resets connections made from now on; those that were open end without a reset";
     (fault.symptom == Symptom::Reset && !proxy.resets_open_connections())
         .then(|| neutral_evidence(what.to_owned()))
+}
+
+/// A note for the whole run if the proxy makes the fault milder than the scenario says.
+pub(super) fn proxy_note(proxy: &FaultProxy, fault: &LinkFault) -> Option<String> {
+    let note =
+        "toxiproxy gives the rate of `bandwidth` to each connection, so a link with several has carried more";
+    (matches!(fault.toxic, Some(ToxicKind::Bandwidth { .. })) && !proxy.has_budgets())
+        .then(|| note.to_owned())
 }
 
 /// The counters of the affected links at one moment; empty if the proxies have none.
