@@ -212,7 +212,7 @@ async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service, cluster: &Cl
     let service = &external::removing(cluster, service);
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
-    keys.delete(&client, service).await
+    keys.delete(&client, service, run.on_event).await
 }
 
 /// Serves the HTTP API of embedded proxies, if an address is given. Returns the actual address.
@@ -222,7 +222,7 @@ async fn serve_api(proxy: &FaultProxy, address: Option<SocketAddr>) -> Result<Op
     };
     let failed = |error| Failure::Api(address, error);
     let listener = TcpListener::bind(address).await.map_err(failed)?;
-    embedded.serve_api(listener).map(Some).map_err(failed)
+    embedded.serve_api_of_run(listener).map(Some).map_err(failed)
 }
 
 /// The cluster that the scenario needs.
