@@ -58,8 +58,8 @@
   - name: interrupted
     summary: The run was stopped by Ctrl-C or a signal. The exit code is 130.
     meaning: >-
-      All faults were healed, and what had happened until then was checked. The final reads are missing, so a lost write may have gone
-      unnoticed. If a violation had been found by then, the verdict would be that violation.
+      What had happened until then was checked, and the verdict names each fault that may still be in force. The final reads are missing,
+      so a lost write may have gone unnoticed. If a violation had been found by then, the verdict would be that violation.
     example: { record: etcd/interrupted, about: Ctrl-C came during a partition. }
     advice:
     - Repeat the run with the command after `rerun:`. A hunt [goes on](hunting.md#stop-and-resume) with `--resume`.
@@ -418,7 +418,7 @@
 - heading: Whether the run was a test
   sections:
   - name: faults_effective
-    summary: The faults have measurably taken effect, and were healed.
+    summary: The faults have measurably taken effect, and each was ended as planned.
     meaning: >-
       A partition that no traffic crosses tests nothing. So each fault has to [prove its effect](faults.md#how-a-fault-is-proven). If it does
       not, the run is inconclusive. In drawn episodes, a share of the faults is enough.

@@ -105,6 +105,35 @@ fn a_packed_run_has_nothing_of_its_machine() {
 }
 
 #[test]
+fn the_commands_of_an_earlier_release_are_packed_without_their_arguments_and_output() {
+    let scratch = Scratch::new();
+    let content = |path: &std::path::Path| {
+        let mut content = Vec::new();
+        GzDecoder::new(fs::File::open(path).unwrap())
+            .read_to_end(&mut content)
+            .unwrap();
+        content
+    };
+    let earlier = content(
+        concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/records/redis/drill-sentinel-failover.tar.gz"
+        )
+        .as_ref(),
+    );
+    tar::Archive::new(&earlier[..])
+        .unpack(scratch.folder.path())
+        .unwrap();
+    run(&scratch, "pack run", 0);
+    run(&scratch, "check run.tar.gz", 0);
+    let packed = text(&content(&scratch.folder.path().join("run.tar.gz")));
+    for part in ["36323", "sentinel failover", "printed: OK"] {
+        assert!(text(&earlier).contains(part) && !packed.contains(part), "{part}");
+    }
+    assert!(packed.contains("after command cli at 5.02 s"));
+}
+
+#[test]
 fn a_packed_run_names_no_file_outside_itself() {
     let scratch = stale_reads();
     let (outside, file) = (

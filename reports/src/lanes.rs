@@ -164,6 +164,7 @@ mod tests {
             injected: None,
             healing: None,
             healed: to,
+            lacks_heal: false,
             evidence: vec![],
             recovery: Default::default(),
         };

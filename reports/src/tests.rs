@@ -93,6 +93,7 @@ fn timeline() -> Timeline {
         injected: Some(SECOND),
         healing: Some(2 * SECOND),
         healed: Some(2 * SECOND),
+        lacks_heal: false,
         evidence: Vec::new(),
         recovery: Recovery {
             new_leader: Some(300_000_000),

@@ -99,6 +99,7 @@ fn timeline() -> Timeline {
             injected: Some(2),
             healing: Some(3),
             healed: None,
+            lacks_heal: false,
             evidence: vec![Evidence {
                 what: "process 1 is gone".into(),
                 effective: true,

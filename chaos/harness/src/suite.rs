@@ -232,6 +232,7 @@ mod tests {
             injected: Some(0),
             healing: None,
             healed: None,
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: Recovery {
                 new_leader: leader.map(|seconds| seconds * SECOND),

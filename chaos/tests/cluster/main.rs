@@ -16,6 +16,7 @@ mod etcd;
 mod every_store;
 mod foreign;
 mod groups;
+mod leftovers;
 mod locks;
 mod machine_faults;
 mod namespaces;

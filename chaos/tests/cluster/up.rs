@@ -9,10 +9,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 /// A cluster that is killed at the end of the test.
-struct Up(Child);
+pub(crate) struct Up(Child);
 
 impl Up {
-    fn start(command: &mut Command) -> (Up, Vec<String>) {
+    pub(crate) fn pid(&self) -> i32 {
+        self.0.id().cast_signed()
+    }
+
+    pub(crate) fn start(command: &mut Command) -> (Up, Vec<String>) {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         let stdout = child.stdout.take().unwrap();
@@ -25,7 +29,7 @@ impl Up {
     }
 
     fn interrupt(mut self) -> Option<i32> {
-        kill(Pid::from_raw(self.0.id() as i32), Signal::SIGINT).unwrap();
+        kill(Pid::from_raw(self.pid()), Signal::SIGINT).unwrap();
         self.0.wait().unwrap().code()
     }
 }

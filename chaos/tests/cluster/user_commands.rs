@@ -33,17 +33,50 @@ fn a_command_that_pauses_the_leader_is_proven_and_healed() {
 }
 
 #[test]
-fn a_command_that_fails_is_an_error_with_its_own_words_and_without_its_secret() {
+fn a_command_without_heal_is_not_called_healed() {
     let scratch = Scratch::new();
-    let printed = run(
+    let (pause, resume) = ("pkill -STOP -f \"^$0\"", "pkill -CONT -f \"^$0\"");
+    let node = format!("[^ ]* node .*{}/nodes/{{leader.id}}/", scratch.out().display());
+    let said = run(
         &scratch,
-        5,
-        "run: [sh, -c, 'echo $((6 * 7)) $1 >&2; false', --password, hunter-2]",
+        0,
+        &format!("run: [sh, -c, '{pause}; sleep 3; {resume}', '{node}'], for: 500ms"),
     );
     assert!(
-        printed.contains("printed: 42 ***") && !printed.contains("hunter-2"),
-        "{printed}"
+        said.contains("ended without `heal`: command sh") && !said.contains("healed"),
+        "{said}"
     );
+    let verdict = serde_json::to_string(&scratch.verdict()).unwrap();
+    assert!(
+        verdict.contains("had no heal for command sh") && !verdict.contains("healed"),
+        "{verdict}"
+    );
+    assert!(!scratch.out().join("leftovers.json").exists());
+}
+
+#[test]
+fn a_command_that_fails_is_an_error_and_only_its_scenario_has_its_arguments() {
+    let scratch = Scratch::new();
+    let said = run(
+        &scratch,
+        5,
+        "run: [sh, -c, 'echo $((6 * 7)) >&2; false', zebra-9]",
+    );
+    assert!(
+        said.contains("`sh` ended with exit code 1") && !said.contains("zebra"),
+        "{said}"
+    );
+    let read = |name: &str| fs::read_to_string(scratch.out().join(name)).unwrap();
+    assert_eq!(read("commands.log"), "`sh` ended with exit code 1:\n42\n");
+    for name in [
+        "scenario.yaml",
+        "manifest.json",
+        "facts.json",
+        "timeline.json",
+        "report.html",
+    ] {
+        assert_eq!(read(name).contains("zebra"), name == "scenario.yaml", "{name}");
+    }
 }
 
 #[test]
@@ -78,6 +111,7 @@ fn the_value_of_a_variable_is_neither_shown_nor_recorded() {
         .arg(scratch.out())
         .env("WORD", "zebra-9")
         .output();
-    let all = printed(&output.unwrap(), 5) + &fs::read_to_string(scratch.out().join("report.html")).unwrap();
+    let read = |name| fs::read_to_string(scratch.out().join(name)).unwrap();
+    let all = printed(&output.unwrap(), 5) + &read("report.html") + &read("commands.log");
     assert!(all.contains("{env.WORD}") && !all.contains("zebra-9"), "{all}");
 }

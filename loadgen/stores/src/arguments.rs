@@ -14,7 +14,7 @@ use std::{env, fs, process};
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Command, Parser};
 use edges::say;
-use edges::secrets::{MASK, mask_command, mask_options};
+use edges::secrets::{MASK, mask_options, program_of};
 use nix::fcntl::{FcntlArg, FdFlag, OFlag, fcntl};
 
 use crate::endpoints::{mask, mask_text};
@@ -27,6 +27,8 @@ const TARGET_OPTIONS: [&str; 2] = ["--target", "--endpoints"];
 const URL_OPTIONS: [&str; 2] = ["--node-arg", "--new-node-arg"];
 /// The options whose value is a text of the user, however much it looks like a URL.
 const TEXT_OPTIONS: [&str; 2] = ["--key-prefix", "--name"];
+/// The option of a drill whose value is a command.
+const HEAL_OPTION: &str = "--heal";
 /// The exit code for wrong arguments.
 const USAGE: u8 = 2;
 
@@ -140,12 +142,14 @@ pub fn masked(arguments: &[OsString]) -> Vec<OsString> {
     let one = |(at, argument): (usize, &OsString)| {
         let text = argument.to_string_lossy();
         let masked = match text.split_once('=') {
+            _ if is_in_command(arguments, at) && !text.is_empty() => MASK.to_owned(),
+            Some((HEAL_OPTION, _)) if is_drill(arguments) => format!("{HEAL_OPTION}={MASK}"),
             _ if is_target(arguments, at) => mask(&text),
             Some((option, value)) if TARGET_OPTIONS.contains(&option) => format!("{option}={}", mask(value)),
             _ if follows(arguments, at, &TEXT_OPTIONS) => return argument.clone(),
             Some((option, _)) if TEXT_OPTIONS.contains(&option) => return argument.clone(),
             _ if follows_secret_flag(arguments, at) => mask_node_argument(&text),
-            _ => mask_text(&masked_command_word(arguments, at).unwrap_or_else(|| text.to_string())),
+            _ => mask_text(&text),
         };
         if masked == text {
             argument.clone()
@@ -204,18 +208,19 @@ fn is_target(arguments: &[OsString], at: usize) -> bool {
     follows(arguments, at, &TARGET_OPTIONS) || (is_drill(arguments) && at == 2 && is_operand(&arguments[at]))
 }
 
-/// A word of the command of a drill without its secret, as in `-- ctl --password word`.
-fn masked_command_word(arguments: &[OsString], at: usize) -> Option<String> {
-    let dashes = arguments[..at]
-        .iter()
-        .position(|argument| argument == "--")
-        .filter(|_| is_drill(arguments))?;
-    mask_command(&Vec::from_iter(
+/// Whether an argument belongs to a command of a drill, and is more than the name of its program.
+fn is_in_command(arguments: &[OsString], at: usize) -> bool {
+    let Some(dashes) = arguments[..at].iter().position(|argument| argument == "--") else {
+        return is_drill(arguments) && follows(arguments, at, &[HEAL_OPTION]);
+    };
+    let words = Vec::from_iter(
         arguments[dashes + 1..=at]
             .iter()
-            .map(|word| word.to_string_lossy().into_owned()),
-    ))
-    .pop()
+            .map(|word| word.to_string_lossy()),
+    );
+    let last = words.len() - 1;
+    // A whole command may have been quoted by mistake.
+    is_drill(arguments) && (program_of(&words) != Some(last) || words[last].contains(char::is_whitespace))
 }
 
 fn follows(arguments: &[OsString], at: usize, options: &[&str]) -> bool {
@@ -235,9 +240,10 @@ mod tests {
     #[test]
     fn a_drill_gets_the_secrets_of_its_url_and_its_command_but_does_not_show_them() {
         let words = |line: &str| Vec::from_iter(line.split(' ').map(OsString::from));
-        let line = "chaos drill redis://:WORD@a --allow-faults -- ctl --password WORD https://me:WORD@b";
-        assert_eq!(masked(&words(line)), words(&line.replace("WORD", MASK)));
-        assert!(!is_stray_url(&words(line), 2) && !is_stray_url(&words(line), 8));
+        let line = "chaos drill redis://:WORD@a --heal WORD --heal=WORD -- A=WORD ctl WORD https://WORD";
+        let shown = "chaos drill redis://:***@a --heal *** --heal=*** -- *** ctl *** ***";
+        assert_eq!(masked(&words(line)), words(shown));
+        assert!(!is_stray_url(&words(line), 2) && !is_stray_url(&words(line), 10));
     }
 
     #[test]

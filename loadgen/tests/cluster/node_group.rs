@@ -120,9 +120,33 @@ fn a_daemon_takes_the_place_of_its_program() {
     group.wait().unwrap();
 }
 
+/// A zombie would go to PID 1, and make a server think that its old process still runs.
+#[tokio::test]
+async fn a_killed_node_leaves_no_zombie() {
+    use tokio::io::AsyncBufReadExt;
+
+    let words = ["sh", "-c", "setsid sleep 60 & sleep 60 & echo ready; wait"].map(str::to_owned);
+    let mut command =
+        hosts::process::group_command(env!("CARGO_BIN_EXE_loadgen").as_ref(), &[words.to_vec()]);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut node = hosts::process::Child::spawn(&mut command.into(), true).unwrap();
+    let mut output = tokio::io::BufReader::new(node.take_pipes().unwrap().1);
+    output.read_line(&mut String::new()).await.unwrap();
+    let pids = hosts::proc::process_tree(node.pid().as_raw());
+    // Orphans would now come here, and stay.
+    nix::sys::prctl::set_child_subreaper(true).unwrap();
+    let exit = node.kill().await.unwrap();
+    nix::sys::prctl::set_child_subreaper(false).unwrap();
+    assert_eq!((pids.len(), exit.signal()), (4, Some(Signal::SIGKILL as i32)));
+    assert!(
+        pids.iter().all(|pid| ProcessStat::read(*pid).is_none()),
+        "{pids:?}"
+    );
+}
+
 #[test]
 fn a_task_leaves_no_daemon() {
-    let (mut group, daemon, _) = start(&["--task"], DAEMONIZING);
+    let (mut group, daemon, _) = start(&["--kind", "task"], DAEMONIZING);
     assert!(group.wait().unwrap().success());
     testkit::eventually("the daemon to exit", || {
         ProcessStat::of(daemon.parse().unwrap()).map_or(Ok(()), Err)

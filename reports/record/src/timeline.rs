@@ -61,8 +61,11 @@ pub struct FaultWindow {
     pub injected: Option<Nanos>,
     /// Start of the healing; absent if the run ended first.
     pub healing: Option<Nanos>,
-    /// When the healing was confirmed.
+    /// When the healing was confirmed. With `lacks_heal`, when the time of the fault was over.
     pub healed: Option<Nanos>,
+    /// Whether the run has done nothing to undo the fault, as with a command without `heal`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_heal: bool,
     /// Measured effects.
     pub evidence: Vec<Evidence>,
     /// Recovery of the cluster.
@@ -100,6 +103,11 @@ pub fn neutral_evidence(what: String) -> Evidence {
 }
 
 impl FaultWindow {
+    /// When the run had undone the fault, if it has.
+    pub fn undone(&self) -> Option<Nanos> {
+        self.healed.filter(|_| !self.lacks_heal)
+    }
+
     /// Why this fault tests nothing; `None` if it had a measured effect and was healed.
     pub fn doubt(&self) -> Option<&str> {
         let mut contrary = self

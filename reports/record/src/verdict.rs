@@ -27,7 +27,7 @@ impl Verdict {
 pub enum Outcome {
     /// No check failed, all faults had an effect, and there was enough traffic. See also [`Verdict::is_allowed_anomaly`].
     Pass,
-    /// Stopped by the user; faults were healed, and the record is partial.
+    /// Stopped by the user, so the record is partial.
     Interrupted,
     /// The checks could not decide.
     Inconclusive,

@@ -345,6 +345,7 @@ mod tests {
             injected,
             healing: None,
             healed: None,
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: Recovery::default(),
         };

@@ -155,7 +155,7 @@ fn fault_cells(number: usize, fault: &FaultWindow) -> Vec<String> {
         fault.label.clone(),
         format::timestamp(fault.injecting),
         at(fault.injected),
-        at(fault.healing),
-        at(fault.healed),
+        at(fault.healing.filter(|_| !fault.lacks_heal)),
+        at(fault.undone()),
     ]
 }

@@ -107,7 +107,7 @@ fn drawing(
                 p.muted { "Faults in this period: "
                     @for (n, fault) in active.iter().enumerate() {
                         @if n > 0 { "; " } (fault.label)
-                        @if let Some(healed) = fault.healed.filter(|healed| *healed <= time.end) { ", healed at " (format::timestamp(healed)) }
+                        @if let Some(at) = fault.undone().filter(|at| *at <= time.end) { ", healed at " (format::timestamp(at)) }
                     }
                     "."
                 }

@@ -44,6 +44,7 @@ fn faulted(store: &str, costs: &[(u64, u64)], change: impl FnOnce(&mut Run)) -> 
         injected: Some(0),
         healing: Some(1),
         healed: Some(1),
+        lacks_heal: false,
         evidence: vec![evidence_of(true, "it is gone".into())],
         recovery: Recovery::default(),
     };

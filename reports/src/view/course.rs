@@ -311,7 +311,7 @@ fn transactions(proof: &Proof) -> Vec<Step> {
 fn fault_steps(fault: &FaultWindow) -> impl Iterator<Item = Step> {
     let times = [
         (StepKind::Fault, Some(fault.injecting)),
-        (StepKind::Heal, fault.healing),
+        (StepKind::Heal, fault.healing.filter(|_| !fault.lacks_heal)),
     ];
     times
         .into_iter()
@@ -408,6 +408,7 @@ pub(crate) mod tests {
             injected: Some(at * SECOND),
             healing: Some((at + 2) * SECOND),
             healed: Some((at + 2) * SECOND),
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: record::Recovery::default(),
         };

@@ -32,7 +32,7 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
             .and_then(|timeline| timeline.final_reads_from);
         let seen = halt.seen as f64 / 1e9;
         notes.push(if halt.invariant.is_none() && final_reads_from.is_some_and(|from| (halt.seen..=halt.frozen).contains(&from)) {
-            format!("A response at {seen:.3} s ended the load early. The faults were healed and the keys read again; the rest of the plan was skipped.")
+            format!("A response at {seen:.3} s ended the load early. The keys were read again; the rest of the plan was skipped.")
         } else {
             format!("This run ended at {seen:.3} s, when {what}. {nodes}; the rest of the plan was skipped.")
         });

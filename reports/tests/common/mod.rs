@@ -79,6 +79,7 @@ pub(crate) fn fault(kind: &str, from: Nanos, healed: Option<Nanos>) -> FaultWind
         injected: Some(from.saturating_add(SECOND / 20)),
         healing: healed.map(|h| h.saturating_sub(SECOND / 20)),
         healed,
+        lacks_heal: false,
         evidence: vec![Evidence {
             what: "the old process is gone".into(),
             effective: true,

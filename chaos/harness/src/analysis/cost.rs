@@ -386,6 +386,7 @@ mod tests {
             injected: Some(fault.start * MS),
             healing: Some(fault.end * MS),
             healed: Some(fault.end * MS),
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: Recovery::default(),
         };

@@ -170,11 +170,12 @@ pub(super) fn main(drill: DrillArgs) -> ExitCode {
         results,
         ..plain_arguments()
     };
-    let selected =
+    let mut selected =
         match Conditions::of(&arguments, None, None).select_one("drill", ScenarioSource::Flags(text)) {
             Ok(selected) => selected,
             Err(error) => return usage_error(error),
         };
+    selected.scenario.has_private_commands = true;
     let error =
         obstacle(&arguments, &selected).or_else(|| arguments.out.as_deref().and_then(new_folder_error));
     if let Some(error) = error.or_else(|| arguments.results.open().err()) {

@@ -8,9 +8,9 @@ use record::format::count;
 use reports::record::DEFAULT_RUNS_ROOT;
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
-use crate::runner::{Healed, heal, unhealed};
+use crate::runner::{HealError, Healed, heal, heal_and_forget, unhealed};
 
-pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
+pub(super) fn main(mut runs: Vec<PathBuf>, forget: bool) -> ExitCode {
     runs = runs.iter().map(|run| reports::cli::run_path(run)).collect();
     if let Some(absent) = runs.iter().find(|run| !run.is_dir()) {
         return usage_error(format!(
@@ -34,8 +34,20 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
     };
     let mut code = ExitCode::SUCCESS;
     for run in runs {
-        match runtime.block_on(heal(&run)) {
-            Ok(healed) => print_line(&format!("{}: {}", run.display(), format_healed(&healed))),
+        let healed = if forget {
+            runtime.block_on(heal_and_forget(&run))
+        } else {
+            runtime.block_on(heal(&run))
+        };
+        match healed {
+            Ok(healed) => {
+                for line in lines_of(&run, &healed) {
+                    print_line(&format!("{}: {line}", run.display()));
+                }
+                if !healed.left.is_empty() {
+                    code = ExitCode::from(EXIT_FAILED);
+                }
+            }
             Err(error) => {
                 say!("error: {error}");
                 code = ExitCode::from(EXIT_FAILED);
@@ -45,19 +57,28 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
     code
 }
 
-/// A hunt stands for those of its runs that have left something behind, if any has.
+/// A hunt, a suite or a benchmark stands for those of its runs that have left something behind, if any has.
 fn runs_in(folder: PathBuf) -> Vec<PathBuf> {
-    let is_hunt = folder.join(record::HUNT_FILE).is_file();
-    let runs = is_hunt.then(|| super::hunt::unhealed_runs(&folder));
+    let runs = (!folder.join(record::MANIFEST_FILE).exists()).then(|| unhealed(&folder));
     runs.filter(|runs| !runs.is_empty())
         .unwrap_or_else(|| vec![folder])
+}
+
+/// Ends what the runs in the directory of a killed hunt or benchmark have left running, and says what only the user can undo.
+pub(super) async fn heal_all_in(directory: &Path) -> Result<(), HealError> {
+    for run in unhealed(directory) {
+        for line in heal(&run).await?.left {
+            say!("warning: {}: {line}", run.display());
+        }
+    }
+    Ok(())
 }
 
 fn print_line(line: &str) {
     print_stdout(format!("{line}\n"));
 }
 
-fn format_healed(healed: &Healed) -> String {
+fn lines_of(run: &Path, healed: &Healed) -> Vec<String> {
     let mut parts = Vec::new();
     if !healed.processes.is_empty() {
         let pids: Vec<String> = healed.processes.iter().map(i32::to_string).collect();
@@ -81,8 +102,13 @@ fn format_healed(healed: &Healed) -> String {
             healed.proxies.join(", ")
         ));
     }
-    match parts[..] {
-        [] => "nothing to remove".to_owned(),
-        _ => parts.join(", "),
+    let mut lines = Vec::from_iter((!parts.is_empty()).then(|| parts.join(", ")));
+    lines.extend_from_slice(&healed.left);
+    if lines.is_empty() {
+        lines.push("nothing to remove".to_owned());
+    } else if !healed.left.is_empty() {
+        let words = [&super::program(), "heal", "--forget", &run.display().to_string()].map(str::to_owned);
+        lines.push(format!("when that is done: {}", reports::shell_command(&words)));
     }
+    lines
 }

@@ -3,6 +3,7 @@
 mod bench;
 mod check;
 mod controls;
+mod directory_lock;
 mod display;
 mod doctor;
 mod drill;
@@ -137,9 +138,14 @@ enum Command {
     /// Start a cluster, print its endpoints, and keep it running.
     Up(up::UpArgs),
     /// Remove the nodes and proxies that a killed run left behind.
+    ///
+    /// If a command's fault may still be in force, or keys are left in a running cluster, it says what to do, and exits with 5.
     Heal {
         /// Runs: their directories, their names, or `latest` [default: all in target/runs that left something behind].
         runs: Vec<PathBuf>,
+        /// You have healed the faults and deleted the keys of these runs: do not name them again.
+        #[arg(long, requires = "runs")]
+        forget: bool,
     },
     /// Print the JSON Schema of scenarios or store files, for editors.
     Schema {
@@ -284,7 +290,7 @@ fn dispatch(command: Command) -> ExitCode {
         Command::New(arguments) => new::main(&arguments),
         Command::Mutants(arguments) => mutants::main(&arguments),
         Command::Controls(arguments) => controls::main(&arguments),
-        Command::Heal { runs } => heal::main(runs),
+        Command::Heal { runs, forget } => heal::main(runs, forget),
         Command::Manifests(arguments) => manifests::main(&arguments),
         Command::Manual(manual) => {
             let written = manual.write(Cli::command()).map_err(Into::into);

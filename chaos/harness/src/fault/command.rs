@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use edges::secrets::{MASK, mask_command, mask_known};
+use edges::secrets::{MASK, mask_known, mask_options, program_of};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -12,12 +12,10 @@ use super::fields::Fields;
 use super::{Context, Fault, FaultKind, Impact};
 use crate::store::Capability;
 use crate::syntax::{Problem, Span, Spanned, Time};
-use crate::testbed::{CommandCall, Injection, NodePlaceholder, Result, Testbed};
+use crate::testbed::{CommandCall, Injection, NodePlaceholder, Result, Testbed, program_name};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const WITHIN: Duration = Duration::from_secs(30);
-/// A label has to fit into a line beside its cost.
-const LABEL_CHARACTERS_MAX: usize = 48;
 
 /// Runs a program on this machine.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -130,7 +128,7 @@ pub(super) mod listed {
 impl Words {
     /// The words without passwords and tokens. A variable hides its value already.
     fn masked(&self) -> Vec<String> {
-        let words = self.0.iter().zip(mask_command(&self.0));
+        let words = self.0.iter().zip(mask_options(&self.0));
         let is_variable = |word: &str, masked: &str| {
             let (before, after) = masked.split_once(MASK).unwrap_or((masked, ""));
             let hidden = word
@@ -143,9 +141,21 @@ impl Words {
             .collect()
     }
 
+    /// The program, and one mask for all other words.
+    pub(crate) fn without_arguments(words: &[String]) -> Vec<String> {
+        let program = program_of(words).map(|at| words[at].clone());
+        let has_more = words.len() > program.iter().len();
+        Vec::from_iter(program.into_iter().chain(has_more.then(|| MASK.to_owned())))
+    }
+
+    /// The program, with its placeholders.
+    pub(crate) fn written_program(&self) -> Option<&str> {
+        Some(&self.0[program_of(&self.0)?])
+    }
+
     /// The program, unless it depends on a node.
     pub(crate) fn program(&self) -> Option<String> {
-        let program = hosts::variables::fill(self.0.first()?);
+        let program = hosts::variables::fill(self.written_program()?);
         NodePlaceholder::all_in(&program)
             .next()
             .is_none()
@@ -155,7 +165,7 @@ impl Words {
     fn check(words: &Spanned<Words>, found: &mut Vec<Problem>) {
         let mut refuse =
             |message: &str, note: &str| found.push(Problem::error(words.location(), message).note(note));
-        if words.0.first().is_none_or(|program| program.trim().is_empty()) {
+        if program_of(&words.0).is_none_or(|at| words.0[at].trim().is_empty()) {
             refuse("a command needs a program", "as in [kubectl, delete, pod, db-0]");
         }
         for word in &words.0 {
@@ -163,8 +173,9 @@ impl Words {
                 refuse("a command cannot have a NUL character", "remove it");
             } else if word.contains(MASK) {
                 refuse(
-                    "a password or token in this command was not recorded",
-                    "write `{env.NAME}` in the place of ***",
+                    "the words of this command that may be secrets were not recorded",
+                    "repeat the `chaos drill` of this run; or write them in the place of ***, with `{env.NAME}` for a secret, \
+                     and add --allow-faults",
                 );
             }
             let is_wrong_variable =
@@ -204,6 +215,15 @@ impl Fault {
         Fault::Command(Command::default())
     }
 
+    /// Leaves out the arguments of its commands.
+    pub(crate) fn hide_arguments(&mut self) {
+        if let Fault::Command(Command { run, heal, .. }) = self {
+            for words in [run].into_iter().chain(heal) {
+                words.value = Words(Words::without_arguments(&words.0));
+            }
+        }
+    }
+
     /// The commands of this fault.
     pub(crate) fn commands(&self) -> Vec<&Words> {
         let Fault::Command(Command { run, heal, .. }) = self else {
@@ -214,9 +234,10 @@ impl Fault {
 }
 
 impl Command {
-    fn call<'a>(&self, words: &'a Words) -> CommandCall<'a> {
+    fn call(&self) -> CommandCall<'_> {
         CommandCall {
-            words: &words.0,
+            run: &self.run.0,
+            heal: self.heal.as_ref().map(|heal| &heal.0[..]),
             timeout: self.timeout.map_or(TIMEOUT, |timeout| timeout.0),
         }
     }
@@ -242,29 +263,10 @@ impl FaultKind for Command {
     }
 
     fn describe(&self, _target: &str) -> String {
-        let mut words = self.run.masked();
-        if words.is_empty() {
-            return "manual fault".to_owned();
+        match program_name(&self.run.0) {
+            Some(program) => format!("command {program}"),
+            None => "manual fault".to_owned(),
         }
-        for (at, word) in words.iter_mut().enumerate() {
-            if at == 0 || word.starts_with('/') {
-                *word = word
-                    .trim_end_matches('/')
-                    .rsplit('/')
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned();
-            }
-        }
-        let line = reports::printable(&record::format::command(&words));
-        let characters = Vec::from_iter(line.chars());
-        if characters.len() <= LABEL_CHARACTERS_MAX {
-            return format!("command {line}");
-        }
-        // The verb is usually at the end.
-        let head = String::from_iter(&characters[..LABEL_CHARACTERS_MAX / 3]);
-        let tail = String::from_iter(&characters[characters.len() - LABEL_CHARACTERS_MAX * 2 / 3..]);
-        format!("command {head}…{tail}")
     }
 
     fn check(&self, context: Context, found: &mut Vec<Problem>) {
@@ -292,13 +294,11 @@ impl FaultKind for Command {
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
         let within = self.within.map_or(WITHIN, |within| within.0);
-        testbed.run_command(self.call(&self.run), within, injection).await
+        testbed.run_command(self.call(), within, injection).await
     }
 
     async fn heal(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result<bool> {
-        if let Some(heal) = &self.heal {
-            testbed.undo_command(self.call(heal), injection).await?;
-        }
+        testbed.undo_command(self.call(), injection).await?;
         Ok(true)
     }
 }
@@ -312,13 +312,24 @@ mod tests {
         let words = ["ctl", "--password", "hunter-2", "--token={env.TOKEN}", "a b"];
         let shown = Words(words.map(str::to_owned).to_vec()).masked();
         assert_eq!(shown, ["ctl", "--password", MASK, "--token={env.TOKEN}", "a b"]);
-        for line in [
-            "etcdctl --user root:WORD",
-            "redis-cli -p 1 -a WORD",
-            "ssh db mysql -pWORD",
+    }
+
+    #[test]
+    fn only_the_program_is_published() {
+        for (line, recorded, label) in [
+            ("./bin/failover", "./bin/failover", "command failover"),
+            ("sh -c WORD", "sh ***", "command sh"),
+            ("A=WORD B_2=a/WORD /bin/psql", "/bin/psql ***", "command psql"),
         ] {
-            let words = Words(line.split(' ').map(str::to_owned).collect());
-            assert_eq!(words.masked().join(" "), line.replace("WORD", MASK));
+            let run = Words(line.split(' ').map(str::to_owned).collect()).into();
+            let command = Command {
+                run,
+                ..Command::default()
+            };
+            assert_eq!(command.describe(""), label);
+            let mut fault = Fault::Command(command);
+            fault.hide_arguments();
+            assert_eq!(fault.commands()[0].0.join(" "), recorded);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
 use crate::testbed::{
-    Deviation, Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of, neutral_evidence,
+    Deviation, Healing, Injection, LinkFault, Result, Route, Testbed, Waited, evidence_of, neutral_evidence,
 };
 
 /// How long healing may take after a run: a new node may have to wait for three membership changes of up to ten seconds each.
@@ -51,6 +51,8 @@ struct Active {
     /// Set if the fault hits other links than those of its kind.
     links: Option<LinkFault>,
     via: Option<usize>,
+    /// The result of its last step.
+    healing: Healing,
 }
 
 /// What a fault hits.
@@ -178,7 +180,7 @@ impl Injector {
             window.targets.retain(|target| *target != name);
             false
         });
-        let active = Active {
+        let mut active = Active {
             plan_index,
             window,
             fault: fault.kind.clone(),
@@ -188,10 +190,11 @@ impl Injector {
                 .zip(fault.kind.on_links())
                 .map(|(route, links)| LinkFault { route, ..links }),
             via,
+            healing: Healing::Undone,
         };
         // A partial injection must be undone, after an error or if the run ends meanwhile.
         self.active.push(active.clone());
-        let result = self.step(testbed, &active, Step::Inject).await;
+        let result = self.step(testbed, &mut active, Step::Inject).await;
         let was_void = self.windows[window].1.targets.is_empty() && !active.nodes.is_empty();
         self.windows[window].1.injected =
             (result.is_ok() && !was_void && !self.unproven.contains(&plan_index)).then(|| testbed.now());
@@ -253,6 +256,7 @@ impl Injector {
             injected: None,
             healing: None,
             healed: None,
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: Recovery::default(),
         };
@@ -261,7 +265,7 @@ impl Injector {
     }
 
     /// Performs a step and records the evidence. Returns false if the step is still in progress.
-    async fn step(&mut self, testbed: &mut impl Testbed, active: &Active, step: Step) -> Result<bool> {
+    async fn step(&mut self, testbed: &mut impl Testbed, active: &mut Active, step: Step) -> Result<bool> {
         testbed.defer_proofs(self.defers_proofs);
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
@@ -289,8 +293,10 @@ impl Injector {
             took_effect,
             waited,
             remark,
+            healing,
             ..
         } = injection;
+        active.healing = healing;
         self.overlooked.extend(overlooked);
         self.deviations
             .extend(deviations.into_iter().map(|one| (active.plan_index, one)));
@@ -400,12 +406,12 @@ impl Injector {
         let Some(at) = at.filter(|_| !self.unproven.contains(&plan_index)) else {
             return Ok(None);
         };
-        let active = self.active[at].clone();
+        let mut active = self.active[at].clone();
         let window = active.window;
         self.windows[window].1.healing.get_or_insert(testbed.now());
         self.restarts
             .note_healing(plan_index, &active.nodes, testbed.now());
-        let healed = match (self.step(testbed, &active, Step::Heal).await, testbed.now()) {
+        let healed = match (self.step(testbed, &mut active, Step::Heal).await, testbed.now()) {
             (Err(error), now) if self.renew_wait(testbed, plan_index, &error, now) => Ok(true),
             (healed, _) => healed,
         };
@@ -414,7 +420,8 @@ impl Injector {
             return healed.map(|_| None);
         }
         self.active.remove(at);
-        if !self.unproven.contains(&plan_index) {
+        self.windows[window].1.lacks_heal = active.healing != Healing::Undone;
+        if !self.unproven.contains(&plan_index) && active.healing != Healing::Impossible {
             let earlier = self.windows[window].1.healed.replace(testbed.now());
             debug_assert!(earlier.is_none(), "fault {plan_index} was healed twice");
         }
@@ -445,6 +452,12 @@ impl Injector {
         if let Some(active) = self.active.iter().find(|active| active.plan_index == plan_index) {
             self.windows[active.window].1.evidence.push(evidence);
         }
+    }
+
+    /// Whether the time of a fault has ended without anything that undoes it.
+    pub(super) fn lacks_heal(&self, plan_index: usize) -> bool {
+        let mut windows = self.windows.iter();
+        windows.any(|(index, window)| *index == plan_index && window.lacks_heal)
     }
 
     /// Whether a fault was injected and is not healed yet.
@@ -491,9 +504,9 @@ impl Injector {
 
     /// Heals all faults that are still in force. Continues after errors, and returns them.
     pub(crate) async fn heal_all(&mut self, testbed: &mut impl Testbed) -> Vec<ClusterError> {
-        for active in std::mem::take(&mut self.active) {
+        for mut active in std::mem::take(&mut self.active) {
             // This only discards pending work and cannot fail.
-            let _ = self.step(testbed, &active, Step::Abandon).await;
+            let _ = self.step(testbed, &mut active, Step::Abandon).await;
             self.active.push(active);
         }
         let until = testbed.now() + HEAL_TIMEOUT.as_nanos() as Nanos;

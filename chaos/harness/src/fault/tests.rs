@@ -103,6 +103,7 @@ pub(crate) fn window(targets: &[&str], at: record::Nanos, healed: record::Nanos)
         injected: Some(at),
         healing: Some(healed),
         healed: Some(healed),
+        lacks_heal: false,
         evidence: Vec::new(),
         recovery: record::Recovery::default(),
     }

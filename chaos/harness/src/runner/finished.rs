@@ -12,6 +12,7 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
+use crate::testbed::RunErrors;
 use crate::verdict::folder::{Unfinished, write_record, write_timeline};
 use crate::verdict::{self, CheckOptions, Company, Exploration, Judgement, RunRecord};
 
@@ -48,9 +49,7 @@ impl Finished {
         let (Judgement { verdict, anomalies }, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
-                record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
-                record.is_external = manifest.is_external();
-                record.had_company = had_company;
+                complete(&mut record, run, &manifest);
                 let timeline =
                     results
                         .timeline
@@ -73,13 +72,7 @@ impl Finished {
                 (judgement, Some(record))
             }
             Err(failure) => {
-                manifest.partial = failure.is_interrupt();
-                let unfinished = Unfinished {
-                    interrupted: manifest.partial,
-                    has_panicked: panics::first().is_some(),
-                    error: edges::secrets::mask_known(&with_causes(&failure)),
-                };
-                unfinished.write(folder, &manifest)?;
+                let unfinished = write_unfinished(folder, &mut manifest, &failure)?;
                 (unfinished.judgement(), None)
             }
         };
@@ -135,6 +128,65 @@ impl Finished {
         let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
         reports::internal::with_costs(judged, self.costs.clone())
     }
+}
+
+/// Adds to a record what only the runner knows.
+fn complete(record: &mut RunRecord, run: &Run<'_>, manifest: &Manifest) {
+    record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
+    record.is_external = manifest.is_external();
+    record.had_company = run.had_company();
+}
+
+fn write_unfinished(
+    folder: &RunFolder,
+    manifest: &mut Manifest,
+    failure: &Failure,
+) -> Result<Unfinished, RecordError> {
+    manifest.partial = failure.is_interrupt();
+    let unfinished = Unfinished {
+        interrupted: manifest.partial,
+        has_panicked: panics::first().is_some(),
+        error: edges::secrets::mask_known(&with_causes(failure)),
+    };
+    unfinished.write(folder, manifest).map(|()| unfinished)
+}
+
+/// Writes the record and the verdict with the errors so far, for the case that this process does not live to see the end of the cleanup.
+/// [`Finished::judge`] replaces both, and reports whatever fails here.
+pub(super) async fn save_early(
+    run: &Run<'_>,
+    manifest: &Manifest,
+    ended: &mut Result<RunRecord, Failure>,
+    errors: RunErrors,
+) {
+    let (folder, mut manifest) = (run.folder.clone(), manifest.clone());
+    let kept = match ended {
+        Ok(record) => record,
+        Err(failure) => {
+            let unfinished = write_unfinished(&folder, &mut manifest, failure);
+            let _ = unfinished
+                .and_then(|unfinished| folder.write_verdict_with(&unfinished.judgement().verdict, &[]));
+            return;
+        }
+    };
+    let scenario = run.with_measured_time().scenario.clone();
+    let mut record = RunRecord {
+        errors,
+        panic: panics::first(),
+        ..std::mem::take(kept)
+    };
+    complete(&mut record, run, &manifest);
+    // On another thread, because the agents on other hosts leave if this one falls silent.
+    let saved = tokio::task::spawn_blocking(move || {
+        let _ = panics::catch(|| {
+            write_record(&scenario, &folder, &mut manifest, &mut record)?;
+            let Judgement { verdict, anomalies } =
+                verdict::judge(&scenario, &mut record, &CheckOptions::default());
+            folder.write_verdict_with(&verdict, &anomalies)
+        });
+        record
+    });
+    *kept = saved.await.expect("its panics are caught");
 }
 
 /// Records the times of the findings and the costs of the faults, and returns the latter. The verdict stands without them.

@@ -1,10 +1,13 @@
 //! What remains if this process is killed during a run: recorded beforehand, so that it can be removed.
 //!
 //! The embedded proxies and the nodes end with this process. Proxies on a toxiproxy-server do not, and neither do
-//! processes that a foreign node has started. [`heal`] is idempotent.
+//! processes that a foreign node has started. [`heal`] removes these, and is idempotent.
+//!
+//! The faults of commands and the keys in an external cluster are only named: the list may come from anybody, and has no password. They
+//! stay on it until the user says that they are gone.
 
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use hosts::proc::ProcessStat;
@@ -13,11 +16,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{ClusterConfig, DiskError, ProcessGroups, earlier_disks, link_names};
 use crate::proxy::{FaultProxy, ProxyError};
+use crate::testbed::{CommandLog, Unhealed};
 
-/// The list of leftovers, which stays in the run folder until the run ends.
+/// The list of leftovers, which stays in the run folder until there are none. Only its owner can read it, and it is never packed.
 const FILE: &str = "leftovers.json";
-/// Depth of a run in a suite, below the directory of all runs: the suite, and the name of the scenario.
-const SUITE_DEPTH: usize = 2;
+/// The output of the commands that have failed; as private as the list.
+const COMMAND_LOG: &str = "commands.log";
+/// The most directories between that of all runs and a run: a benchmark, its store, and its step.
+const DEPTH_MAX: usize = 3;
 
 /// What a run creates outside of its own process.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -27,9 +33,21 @@ pub(super) struct Leftovers {
     /// URL of the toxiproxy-server with the proxies.
     toxiproxy: Option<String>,
     proxies: Vec<String>,
+    #[serde(default)]
+    commands: Vec<Unhealed>,
+    #[serde(default)]
+    keys: Option<OwnKeys>,
 }
 
-/// What was removed.
+/// The keys of a run in an external cluster.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OwnKeys {
+    pub(super) prefix: String,
+    /// Where the cluster is, without a password.
+    pub(super) cluster: String,
+}
+
+/// What was removed, and what is left.
 #[derive(Debug, Default)]
 pub struct Healed {
     /// Process ids.
@@ -38,6 +56,8 @@ pub struct Healed {
     pub disks: Vec<String>,
     /// Names of proxies.
     pub proxies: Vec<String>,
+    /// What only the user can undo, a sentence for each. These have whole commands, so they are for the terminal alone.
+    pub left: Vec<String>,
 }
 
 /// Why something could not be removed.
@@ -85,15 +105,67 @@ impl Leftovers {
                 Some(_) => link_names(&cluster.link_prefix, cluster.nodes, &cluster.store),
                 None => Vec::new(),
             },
+            ..Leftovers::default()
         };
-        let text = serde_json::to_vec(&leftovers).expect("serializing names cannot fail");
+        leftovers.save(folder)
+    }
+
+    fn save(&self, folder: &RunFolder) -> Result<(), RecordError> {
+        let text = serde_json::to_vec(self).expect("serializing names cannot fail");
+        folder.private_file(FILE)?;
         folder.write_file(FILE, &text).map(drop)
+    }
+
+    fn change(folder: &RunFolder, change: impl FnOnce(&mut Leftovers)) -> Result<(), RecordError> {
+        let unreadable = |error| record::io_error("read", &folder.file(FILE))(std::io::Error::other(error));
+        let mut leftovers = Leftovers::read(folder.path()).map_err(unreadable)?;
+        change(&mut leftovers);
+        leftovers.save(folder)
+    }
+
+    /// Records the keys that a run is about to write, or that it has none any more.
+    pub(super) fn set_keys(folder: &RunFolder, keys: Option<OwnKeys>) -> Result<(), RecordError> {
+        Leftovers::change(folder, |leftovers| leftovers.keys = keys)
+    }
+
+    /// A note for the record on each command whose fault may be in force.
+    pub(super) fn notes(folder: &RunFolder) -> Vec<String> {
+        let commands = Leftovers::read(folder.path()).unwrap_or_default().commands;
+        let note = |command: &Unhealed| {
+            let advice = match command.heal {
+                Some(_) => "`chaos heal` with the folder of this run prints the `heal` that is due",
+                None => NO_HEAL,
+            };
+            format!("{}: {advice}", in_force(command))
+        };
+        commands.iter().map(note).collect()
+    }
+
+    /// See [`Healed::left`].
+    fn left(&self) -> Vec<String> {
+        let commands = self.commands.iter().rev().map(|command| match &command.heal {
+            Some(heal) => format!(
+                "{}; heal it with: {}",
+                in_force(command),
+                reports::shell_command(heal)
+            ),
+            None => format!("{}: {NO_HEAL}", in_force(command)),
+        });
+        let keys = self.keys.iter().map(|OwnKeys { prefix, cluster }| {
+            format!("keys of the run may be left in {cluster}; delete those that begin with `{prefix}`")
+        });
+        commands
+            .chain(keys)
+            .map(|line| reports::printable(&line))
+            .collect()
     }
 
     /// Reads the list of a run; empty if there is none.
     fn read(run: &Path) -> Result<Leftovers, HealError> {
         let path = run.join(FILE);
         match edges::input::read_document(&path) {
+            // The run was killed while it created the list.
+            Ok(text) if text.is_empty() => Ok(Leftovers::default()),
             Ok(text) => serde_json::from_slice(&text).map_err(|error| HealError::File {
                 path,
                 source: error.into(),
@@ -103,21 +175,43 @@ impl Leftovers {
         }
     }
 
-    /// Removes everything on the list, and then the list.
+    /// Removes what it can, and then the list, unless something is left.
     async fn remove(self, run: &Path) -> Result<Healed, HealError> {
         let mut healed = Healed {
             processes: kill_processes(run).await?,
             disks: earlier_disks::unmount_all(&run.join(super::NODES))?,
             proxies: Vec::new(),
+            left: self.left(),
         };
         if let Some(url) = &self.toxiproxy {
             healed.proxies = delete(url, self.proxies).await?;
+        }
+        if !healed.left.is_empty() {
+            return Ok(healed);
         }
         let path = run.join(FILE);
         match fs::remove_file(&path) {
             Err(source) if source.kind() != ErrorKind::NotFound => Err(HealError::File { path, source }),
             _ => Ok(healed),
         }
+    }
+}
+
+const NO_HEAL: &str = "it was cut short and has no `heal`, so check the cluster";
+
+fn in_force(command: &Unhealed) -> String {
+    format!("the fault of `{}` may still be in force", command.program)
+}
+
+impl CommandLog for RunFolder {
+    fn set_unhealed(&self, commands: Vec<Unhealed>) -> Result<(), RecordError> {
+        Leftovers::change(self, |leftovers| leftovers.commands = commands)
+    }
+
+    fn keep_output(&self, text: &str) -> Result<&'static str, RecordError> {
+        let written = self.private_file(COMMAND_LOG)?.write_all(text.as_bytes());
+        written.map_err(record::io_error("write", &self.file(COMMAND_LOG)))?;
+        Ok(COMMAND_LOG)
     }
 }
 
@@ -167,7 +261,7 @@ pub(super) async fn remove_own(run: &Path) -> Result<Healed, HealError> {
 /// The runs in a directory, including those in suites, that have left something behind or are still running.
 pub fn unhealed(runs: &Path) -> Vec<PathBuf> {
     let mut unhealed = Vec::new();
-    find_unhealed(runs, SUITE_DEPTH, &mut unhealed);
+    find_unhealed(runs, DEPTH_MAX, &mut unhealed);
     unhealed.sort();
     unhealed
 }
@@ -187,6 +281,17 @@ fn find_unhealed(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) {
 
 /// Removes what a run has left behind, and checks that it is gone. Refuses if the run is still running.
 pub async fn heal(run: &Path) -> Result<Healed, HealError> {
+    of_ended_run(run)?.remove(run).await
+}
+
+/// Like [`heal`], once the user has undone what only they can.
+pub(crate) async fn heal_and_forget(run: &Path) -> Result<Healed, HealError> {
+    let mut leftovers = of_ended_run(run)?;
+    (leftovers.commands, leftovers.keys) = (Vec::new(), None);
+    leftovers.remove(run).await
+}
+
+fn of_ended_run(run: &Path) -> Result<Leftovers, HealError> {
     let leftovers = Leftovers::read(run)?;
     let is_running =
         |(process, at): &(i32, u64)| ProcessStat::of(*process).is_some_and(|stat| stat.started == *at);
@@ -195,7 +300,7 @@ pub async fn heal(run: &Path) -> Result<Healed, HealError> {
         return Err(HealError::GoesOn { run, process });
     }
     stores::target::PlainFolder::remove_abandoned();
-    leftovers.remove(run).await
+    Ok(leftovers)
 }
 
 /// Kills the nodes of a run and everything that they have started.

@@ -12,9 +12,9 @@ use super::cleanup::clean_up;
 use super::drive::{check_measurable, connect, drive};
 use super::failure::Failure;
 use super::keys::Keys;
-use super::leftovers::Leftovers;
+use super::leftovers::{Leftovers, OwnKeys};
 use super::quota::QuotaGuard;
-use super::{NODES, Run, RunEvent, adapter, external, hosts, log_times, store_record};
+use super::{NODES, Run, RunEvent, adapter, external, finished, hosts, log_times, store_record};
 use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
 use crate::node::LogWatch;
@@ -118,41 +118,55 @@ async fn start_and_drive(
     let ports = PortWatch::default();
     let mut testbed = open_testbed(run, &spec, proxy, &ports, manifest).await?;
     testbed.share_cut_points(&run.steering.cut_points);
+    testbed.allow_commands(options.executable().to_owned(), Box::new(run.folder.clone()));
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
     let keys = Keys::of(run);
     let tell = |what| (run.on_event)(RunEvent::Host { what });
-    let (result, left) = match catch_async(external::take_over(run, &mut testbed, &keys)).await {
+    let taken_over = catch_async(async {
+        Leftovers::set_keys(run.folder, own_keys(run, &keys))?;
+        external::take_over(run, &mut testbed, &keys).await
+    });
+    let (mut result, quota) = match taken_over.await {
         Ok(quota) => {
             let meter = quota.as_ref().map(QuotaGuard::meter);
-            let result = catch_async(drive(
-                run,
-                &mut testbed,
-                began.elapsed(),
-                &keys,
-                ports,
-                proxy_api,
-                meter,
-            ))
-            .await;
+            let driven = drive(run, &mut testbed, began.elapsed(), &keys, ports, proxy_api, meter);
+            let result = catch_async(driven).await;
             quota.iter().for_each(QuotaGuard::disarm);
-            // First, because a fault that was cut short may have left too few nodes to delete anything.
-            testbed.release_nodes().await;
-            let left = delete_keys(run, &keys, &service, testbed.cluster()).await;
-            quota.iter().filter_map(QuotaGuard::describe_end).for_each(tell);
-            let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
-            testbed.errors().repairs.extend(alarm);
-            (result, left)
+            (result, quota)
         }
-        Err(failure @ Failure::Untouched(_)) => (Err(failure), None),
-        Err(failure) => {
-            testbed.release_nodes().await;
-            (
-                Err(failure),
-                delete_keys(run, &keys, &service, testbed.cluster()).await,
-            )
-        }
+        Err(failure) => (Err(failure), None),
     };
+    testbed.errors().notes.extend(Leftovers::notes(run.folder));
+    let is_touched = !matches!(result, Err(Failure::Untouched(_)));
+    if is_touched {
+        // First, because a fault that was cut short may have left too few nodes to delete anything.
+        testbed.release_nodes().await;
+    }
+    let mut left = None;
+    if let Some(prefix) = keys.own_prefix().filter(|_| is_touched) {
+        // Deleting may take long, and the user may not wait for it.
+        let mut errors = testbed.errors_so_far();
+        abort::record(run.folder, &mut errors);
+        errors.notes.push(format!(
+            "the run ended before it had deleted its keys, which begin with `{prefix}`"
+        ));
+        finished::save_early(run, manifest, &mut result, errors).await;
+        tell(format!(
+            "the run is recorded; deleting the keys that begin with `{prefix}`"
+        ));
+        left = delete_keys(run, &keys, &service, testbed.cluster()).await;
+    }
+    if left.is_none() && keys.own_prefix().is_some() {
+        let error = Leftovers::set_keys(run.folder, None).err();
+        testbed
+            .errors()
+            .notes
+            .extend(error.map(|error| reports::with_causes(&error)));
+    }
+    quota.iter().filter_map(QuotaGuard::describe_end).for_each(tell);
+    let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
+    testbed.errors().repairs.extend(alarm);
     store_record::add_upgrades(testbed.cluster().later_versions(), manifest);
     // A tracer that has failed has taken its node along, which is reported.
     let file_operations = testbed.take_file_operations().await.unwrap_or_default();
@@ -206,9 +220,19 @@ async fn open_testbed(
     Ok(Processes::at_url(spec, surveyed, run.interrupt.clone())?)
 }
 
+/// The keys that the run writes into an external cluster.
+fn own_keys(run: &Run<'_>, keys: &Keys) -> Option<OwnKeys> {
+    Some(OwnKeys {
+        prefix: keys.own_prefix()?.to_owned(),
+        cluster: match &run.scenario.cluster.url {
+            Some(url) => crate::scenario::masked_url(url),
+            None => format!("the cluster that its {} names", super::PLACE_FILE),
+        },
+    })
+}
+
 /// Deletes the keys of the run where others may have data. Returns a note if some may be left.
 async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service, cluster: &Cluster) -> Option<String> {
-    keys.own_prefix()?;
     let service = &external::removing(cluster, service);
     // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;

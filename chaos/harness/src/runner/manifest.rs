@@ -10,7 +10,8 @@ use crate::scenario::Scenario;
 
 /// The manifest at the start of a run.
 pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolder) -> Manifest {
-    let mut configuration = serde_json::to_value(scenario.without_secrets()).unwrap_or_default();
+    let mut configuration =
+        serde_json::to_value(scenario.without_secrets().without_arguments()).unwrap_or_default();
     if let Some(version) = scenario.generator_version() {
         configuration["generator"] = version.into();
     }

@@ -54,6 +54,7 @@ pub(crate) use self::drive::{FAILOVERS, SLOW_FAILOVER, outcome_of_kept_state};
 pub use self::event::RunEvent;
 pub(crate) use self::finished::Finished;
 pub(crate) use self::footprint::{WriteVolume, needs_trial_restarts};
+pub(crate) use self::leftovers::heal_and_forget;
 pub use self::leftovers::{HealError, Healed, heal, unhealed};
 pub(crate) use self::origin::{hazards, is_sealed};
 pub(crate) use self::quota::QUOTA_PERCENT_MAX;

@@ -73,6 +73,10 @@ pub struct Scenario {
     /// Whether the user allows faults in a cluster that `url` names, and the commands of a recorded run. No file can say so.
     #[serde(skip)]
     pub(crate) has_consent: bool,
+    /// Whether the commands come from a command line, where a shell has put the values of its variables into them. No file gets their
+    /// arguments then.
+    #[serde(skip)]
+    pub(crate) has_private_commands: bool,
 }
 
 /// The cluster to start.

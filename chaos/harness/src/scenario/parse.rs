@@ -215,6 +215,16 @@ impl Scenario {
         scenario
     }
 
+    /// The scenario with only the programs of its commands.
+    pub(crate) fn without_arguments(mut self) -> Scenario {
+        if let super::Faults::Listed(faults) = &mut self.faults {
+            faults
+                .iter_mut()
+                .for_each(|fault| fault.value.kind.hide_arguments());
+        }
+        self
+    }
+
     /// Writes the scenario into a run folder, with a copy of its store file. Returns its path.
     pub(crate) fn write_to(&self, folder: &RunFolder) -> Result<PathBuf, RecordError> {
         let (mut scenario, store) = (self.without_secrets(), &self.cluster.target);
@@ -222,6 +232,12 @@ impl Scenario {
             folder.write_file(STORE_FILE, file.text.as_bytes())?;
         }
         scenario.cluster.target = store.with_copy(STORE_FILE).into();
+        if self.has_private_commands {
+            scenario = scenario.without_arguments();
+        } else if self.commands().next().is_some() {
+            // A replay needs their arguments.
+            folder.private_file(SCENARIO_FILE)?;
+        }
         folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())
     }
 

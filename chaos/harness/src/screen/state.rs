@@ -149,7 +149,7 @@ impl State {
                 from: at,
                 until: (step == FaultStep::Happened).then_some(at),
             }),
-            FaultStep::Ended => {
+            FaultStep::Ended | FaultStep::Expired => {
                 let mut faults = self.faults.iter_mut();
                 if let Some(fault) = faults.rfind(|fault| fault.number == number) {
                     fault.until = Some(at);

@@ -2,13 +2,39 @@
 
 use std::time::Duration;
 
+use edges::secrets::{mask_known, program_of};
 use hosts::template;
+use serde::{Deserialize, Serialize};
 
-/// A program with its arguments, whose placeholders are not replaced yet.
+/// The programs of a fault with their arguments, whose placeholders are not replaced yet.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CommandCall<'a> {
-    pub(crate) words: &'a [String],
+    pub(crate) run: &'a [String],
+    pub(crate) heal: Option<&'a [String]>,
     pub(crate) timeout: Duration,
+}
+
+/// What outputs and records call a command: its program, without the directory. Its other words may be secrets.
+pub(crate) fn program_name(words: &[String]) -> Option<String> {
+    let name = words[program_of(words)?].rsplit('/').next()?;
+    Some(reports::printable(&mask_known(name)))
+}
+
+/// A command whose fault may be in force.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unhealed {
+    pub(crate) program: String,
+    /// The whole command that is due, with its nodes and the names of its variables. Without one, the command has not run to its end.
+    pub(crate) heal: Option<Vec<String>>,
+}
+
+/// Keeps what the commands of a run must not publish.
+pub(crate) trait CommandLog: Send + Sync {
+    /// Replaces the list of the faults that may be in force.
+    fn set_unhealed(&self, commands: Vec<Unhealed>) -> Result<(), record::RecordError>;
+
+    /// Keeps the output of a command that has failed, and returns the name of its file.
+    fn keep_output(&self, text: &str) -> Result<&'static str, record::RecordError>;
 }
 
 /// A placeholder such as `{leader.port}`. Other braces in a command are text, as `awk` and `jq` need them.

@@ -46,7 +46,7 @@ impl Abort {
 }
 
 /// The errors, grouped by cause. A record leaves out the fields that only serve to collect them.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct RunErrors {
     /// Full disks, by their names in messages.
     full_disks: BTreeSet<String>,

@@ -37,7 +37,7 @@ use crate::syntax::{Drift, FileEvent, Jump};
 pub(crate) use crate::monitor::{Awaited, ClusterEvent};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use crate::syntax::Occurrence;
-pub(crate) use command::{CommandCall, NodePlaceholder};
+pub(crate) use command::{CommandCall, CommandLog, NodePlaceholder, Unhealed, program_name};
 pub(crate) use disk::{CutPoints, DiskTrouble, Reached, UNSEEN_ADVICE};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
@@ -75,6 +75,18 @@ pub(crate) struct Injection<'a> {
     pub(crate) waited: Option<Waited>,
     /// What the label of the fault has to say besides, such as the model of a file system that the tracer has applied.
     pub(crate) remark: Option<String>,
+    /// What a healing that has succeeded has done.
+    pub(crate) healing: Healing,
+}
+
+/// How the time of a fault has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Healing {
+    Undone,
+    /// The fault was made as planned, or not at all, and nothing was to undo it.
+    NotPlanned,
+    /// The fault was cut short, and nothing can undo it.
+    Impossible,
 }
 
 /// The end of a wait. The fault excuses nothing before it.
@@ -104,6 +116,7 @@ impl<'a> Injection<'a> {
             took_effect: None,
             waited: None,
             remark: None,
+            healing: Healing::Undone,
         }
     }
 
@@ -302,7 +315,7 @@ pub(crate) trait Testbed {
         Err(ClusterError::Unsupported("run commands".to_owned()))
     }
 
-    /// Runs the command that heals, for the same nodes, unless the first one was never started.
+    /// Runs the command that heals, for the same nodes, if there is one and the first one was started.
     async fn undo_command(&mut self, _call: CommandCall<'_>, _injection: &mut Injection<'_>) -> Result {
         Ok(())
     }

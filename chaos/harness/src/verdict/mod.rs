@@ -191,8 +191,12 @@ fn explain(scenario: &Scenario, record: &RunRecord, notes: &[String], judgement:
     let verdict = &mut judgement.verdict;
     if verdict.outcome < Outcome::Error && record.interrupted && record.panic.is_none() {
         verdict.outcome = Outcome::Interrupted;
-        verdict.reason =
-            "interrupted; all faults were healed, and no violation was found until then".to_owned();
+        verdict.reason = match validity::not_undone(record) {
+            None => "interrupted; all faults were healed, and no violation was found until then".to_owned(),
+            Some(faults) => {
+                format!("interrupted; no violation was found until then; no heal is confirmed for {faults}")
+            }
+        };
     }
     if verdict.outcome == Outcome::Inconclusive && validity::has_judged_safety(record, &verdict.checks) {
         verdict

@@ -102,6 +102,7 @@ mod tests {
             injected: Some(10),
             healing: Some(20),
             healed: Some(21),
+            lacks_heal: false,
             evidence: vec![evidence_of(true, "540 bytes dropped".to_owned())],
             recovery: Recovery::default(),
         }];

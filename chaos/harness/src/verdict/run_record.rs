@@ -55,6 +55,9 @@ pub(crate) struct RunRecord {
     pub(crate) answers: Vec<Answer>,
     #[serde(skip)]
     pub(crate) histories: Histories,
+    /// Whether these and the answers are in the run folder.
+    #[serde(skip)]
+    pub(crate) has_written_histories: bool,
     pub(crate) load: LoadPeriod,
     #[serde(skip)]
     pub(crate) windows: Vec<FaultWindow>,

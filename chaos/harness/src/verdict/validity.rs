@@ -60,6 +60,14 @@ pub(super) fn has_judged_safety(record: &RunRecord, checks: &[Check]) -> bool {
     checks.iter().any(has_read_back) && !checks.iter().any(is_open)
 }
 
+/// The labels of the faults that the run has begun and not undone, if there are any.
+pub(super) fn not_undone(record: &RunRecord) -> Option<String> {
+    let begun = record.windows.iter().filter(|window| !window.targets.is_empty());
+    let left = begun.filter(|window| window.undone().is_none());
+    let labels = std::collections::BTreeSet::from_iter(left.map(|window| window.label.clone()));
+    (!labels.is_empty()).then(|| join_reasons(labels.into_iter().collect()))
+}
+
 /// Whether every fault took effect, or the share that the scenario requires.
 pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
     if let Some(why) = untested_episodes(scenario, record) {
@@ -98,14 +106,17 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
             .check(CheckStatus::Inconclusive, format!("{}: {doubt}", window.label));
     }
     let (status, detail) = match scenario.checks.effective_faults {
-        _ if ineffective.is_empty() => (
-            CheckStatus::Pass,
-            format!(
-                "{} measurably took effect and {} healed",
-                count_all(count, "fault"),
-                if count == 1 { "was" } else { "were" }
-            ),
-        ),
+        _ if ineffective.is_empty() => {
+            let healed = match not_undone(record) {
+                Some(faults) => format!("; the run had no heal for {faults}"),
+                None => format!(" and {} healed", if count == 1 { "was" } else { "were" }),
+            };
+            let faults = count_all(count, "fault");
+            (
+                CheckStatus::Pass,
+                format!("{faults} measurably took effect{healed}"),
+            )
+        }
         Some(share) if effective > 0 && 100 * effective >= usize::from(share.0) * count => {
             let detail = format!(
                 "{effective} of {count} faults took effect, {share} required; without effect: {}",

@@ -1,6 +1,7 @@
-//! The supervisor of a node's process: starts, signals and reaps it, and waits until each signal has taken effect.
+//! The owner of a child process: starts, signals and reaps it, and waits until each signal has taken effect.
 
 use std::io;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -9,11 +10,14 @@ use nix::unistd::Pid;
 use tokio::process::{ChildStdin, ChildStdout, Command};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Exit;
+use super::node_group::is_supervisor;
+use super::{Exit, Supervised};
 use crate::proc::{ProcessStat, process_tree};
 
 /// Time for SIGKILL, SIGSTOP and SIGCONT to take effect.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for a supervisor to reap the processes that were killed.
+const REAP_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The processes of a node, to signal them from any thread and without waiting.
@@ -77,6 +81,8 @@ impl Processes {
 pub struct Child {
     child: tokio::process::Child,
     processes: Processes,
+    /// Whether the child is a supervisor whose processes were killed. It then exits by itself, and counts as killed too.
+    is_reaping: bool,
 }
 
 /// Why a [`Child`] did not do what was asked. Each text follows the name of its node.
@@ -112,6 +118,7 @@ impl Child {
         Ok(Child {
             child,
             processes: Processes { root, is_tree },
+            is_reaping: false,
         })
     }
 
@@ -127,20 +134,29 @@ impl Child {
 
     /// Reaps the child if it has exited. Later calls return the same status.
     pub fn try_wait(&mut self) -> Option<Exit> {
-        self.child.try_wait().ok().flatten().map(Exit::from)
+        let status = self.child.try_wait().ok().flatten()?;
+        Some(self.exit(status))
+    }
+
+    fn exit(&self, status: ExitStatus) -> Exit {
+        if self.is_reaping {
+            Exit::from_raw(Signal::SIGKILL as i32)
+        } else {
+            status.into()
+        }
     }
 
     /// Waits for the child to exit, and reaps it. This closes its standard input, unless that was taken.
     pub async fn wait(&mut self, limit: Duration) -> Result<Exit, ChildError> {
         match timeout(limit, self.child.wait()).await {
-            Ok(status) => status.map(Exit::from).map_err(ChildError::Wait),
+            Ok(status) => status.map(|status| self.exit(status)).map_err(ChildError::Wait),
             Err(_) => Err(ChildError::StillRunning(limit)),
         }
     }
 
     /// Sends SIGKILL to all processes of the child, and waits until they have released their files and ports.
     pub async fn kill(&mut self) -> Result<Exit, ChildError> {
-        let pids = self.signal(Signal::SIGKILL)?;
+        let pids = self.send_kill()?;
         // The root is reaped last, so that a caller who cancels this future does not keep a PID that is free again.
         let survivor = || {
             pids[1..]
@@ -149,16 +165,48 @@ impl Child {
                 .find(|pid| ProcessStat::of(*pid).is_some())
         };
         wait_for_none(&survivor).await.map_err(ChildError::Survivor)?;
+        if self.is_reaping && self.wait(REAP_TIMEOUT).await.is_err() {
+            self.signal(Signal::SIGKILL)?;
+        }
         self.wait(SIGNAL_TIMEOUT).await
+    }
+
+    /// Kills all processes but a supervisor, which has to reap the others. Returns their PIDs, the root first.
+    fn send_kill(&mut self) -> Result<Vec<i32>, ChildError> {
+        self.child.id().ok_or(ChildError::NotRunning(Signal::SIGKILL))?;
+        if self.processes.is_tree && is_supervisor(self.pid()) {
+            let pids = self.processes.suspend_tree();
+            // A supervisor that has started nothing yet would still do so.
+            if pids.len() > 1 {
+                self.is_reaping = true;
+                for pid in &pids[1..] {
+                    // The process may have exited meanwhile.
+                    let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
+                }
+                return self.send(self.root(), Signal::SIGCONT).map(|_| pids);
+            }
+        }
+        self.signal(Signal::SIGKILL)
+    }
+
+    /// Asks a child of this kind to end, and kills it if it outlasts its grace period, which a supervisor enforces by itself.
+    pub async fn end(&mut self, kind: Supervised) -> Result<Exit, ChildError> {
+        match self.terminate(kind.grace_period() + SIGNAL_TIMEOUT).await {
+            Err(ChildError::StillRunning(_)) => self.kill().await,
+            ended => ended,
+        }
+    }
+
+    fn root(&self) -> Processes {
+        Processes {
+            is_tree: false,
+            ..self.processes
+        }
     }
 
     /// Sends SIGTERM to the root only, which shuts down the others, and waits for its exit.
     pub async fn terminate(&mut self, limit: Duration) -> Result<Exit, ChildError> {
-        let root = Processes {
-            is_tree: false,
-            ..self.processes
-        };
-        self.send(root, Signal::SIGTERM)?;
+        self.send(self.root(), Signal::SIGTERM)?;
         self.wait(limit).await
     }
 
@@ -201,7 +249,7 @@ impl Child {
 impl Drop for Child {
     fn drop(&mut self) {
         // The child may have been reaped.
-        let _ = self.signal(Signal::SIGKILL);
+        let _ = self.send_kill();
     }
 }
 

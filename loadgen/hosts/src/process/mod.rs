@@ -1,8 +1,8 @@
-//! The processes of nodes on this machine.
+//! The processes that this one starts on this machine: nodes, commands of the user, and steps of a benchmark.
 //!
-//! [`Child`] starts, signals and reaps them, for `loadgen` and `chaos` alike. A node is started through the hidden commands `node-exec`
-//! or `node-group` of the running executable, so that the kernel kills it when its parent ends.
-//! [`ProcessGroups`] finds its orphans.
+//! [`Child`] starts, signals and reaps them, for `loadgen` and `chaos` alike. Each is [`Supervised`] by the hidden command `node-group` of
+//! the running executable, so that it does not outlive its parent. For a node of a single process, `node-exec` has the kernel see to that.
+//! [`ProcessGroups`] finds the orphans of nodes.
 
 mod child;
 mod exit;
@@ -16,7 +16,7 @@ pub use exit::Exit;
 pub use groups::{NODES_VARIABLE, ProcessGroups};
 pub use node_exec::fail;
 pub use node_exec::{ExecArgs, exec, exec_command};
-pub use node_group::{GroupArgs, group, group_command, task_command};
+pub use node_group::{GroupArgs, Supervised, group, group_command};
 pub use program::{find_program, why_not_runnable};
 
 /// The effective user of this process; 0 is root.

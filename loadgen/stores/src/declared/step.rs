@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use edges::secrets::{mask_options, mask_setting, mask_settings};
-use hosts::process::{Child, ChildError, Exit};
+use hosts::process::{Child, ChildError, Exit, Supervised};
 use storefile::model::Text;
 use storefile::{Placeholders, template};
 
@@ -49,7 +49,10 @@ impl Step {
         let mut child = Child::spawn(&mut command, true)?;
         let exit = match child.wait(limit).await {
             Ok(exit) => Some(exit),
-            Err(ChildError::StillRunning(_)) => child.kill().await.map(|_| None).map_err(io::Error::other)?,
+            Err(ChildError::StillRunning(_)) => {
+                child.end(Supervised::Task).await.map_err(io::Error::other)?;
+                None
+            }
             Err(error) => return Err(io::Error::other(error)),
         };
         Ok(StepOutput {

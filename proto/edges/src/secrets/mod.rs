@@ -98,35 +98,12 @@ pub fn mask_options(options: &[String]) -> Vec<String> {
     masked.collect()
 }
 
-/// [`mask_options`] for a program with its arguments. It also knows how the usual clients of stores take a password.
-pub fn mask_command(words: &[String]) -> Vec<String> {
-    let mut masked = mask_options(words);
-    let mut programs: Vec<&str> = Vec::new();
-    for (at, word) in words.iter().enumerate() {
-        let has_run = |ends: &[&str]| {
-            programs
-                .iter()
-                .any(|program| ends.iter().any(|end| program.ends_with(end)))
-        };
-        let flag = at.checked_sub(1).map_or("", |before| words[before].as_str());
-        let is_login = matches!(flag, "-u" | "--user") || word.starts_with("--user=");
-        if let Some((user, _)) = word
-            .split_once(':')
-            .filter(|(_, rest)| is_login && !rest.starts_with("//"))
-        {
-            masked[at] = format!("{user}:{MASK}");
-        } else if matches!(flag, "-a" | "--pass") && has_run(&["redis-cli", "valkey-cli"]) {
-            MASK.clone_into(&mut masked[at]);
-        } else if word.len() > 2
-            && word.starts_with("-p")
-            && has_run(&["mysql", "mysqladmin", "mariadb", "mariadb-admin"])
-        {
-            masked[at] = format!("-p{MASK}");
-        }
-        // The client may follow a wrapper such as `kubectl exec`.
-        programs.push(word);
-    }
-    masked
+/// The program among the words of a user's command: the first that is no `NAME=value`. It is all that outputs and records show of the
+/// command, since any other word may be a secret.
+pub fn program_of(words: &[impl AsRef<str>]) -> Option<usize> {
+    words
+        .iter()
+        .position(|word| !begins_with_parameter(word.as_ref()))
 }
 
 /// An error without the secrets of this program's arguments.

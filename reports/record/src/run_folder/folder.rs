@@ -6,6 +6,7 @@
 
 use std::fs;
 use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -340,6 +341,17 @@ impl RunFolder {
         let path = self.file(name);
         write_atomically(&path, content)?;
         Ok(path)
+    }
+
+    /// Opens a file for appending that only its owner can read, also after [`RunFolder::write_file`] has replaced it.
+    pub fn private_file(&self, name: &str) -> Result<fs::File, RecordError> {
+        let path = self.file(name);
+        let file = fs::File::options()
+            .create(true)
+            .append(true)
+            .mode(0o600)
+            .open(&path);
+        file.map_err(io_error("write", &path))
     }
 
     fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), RecordError> {

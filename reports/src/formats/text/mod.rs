@@ -449,7 +449,7 @@ pub fn summary_json(run: &Run) -> Value {
         "load": Traffic::of(run).map(|t| load_json(run, &t)),
         "faults": run.timeline.as_ref().map(|t| t.faults.iter().map(|f| json!({
             "kind": f.kind, "label": f.label, "targets": f.targets, "injecting": f.injecting, "injected": f.injected,
-            "healing": f.healing, "healed": f.healed, "effective": view::effective(f), "evidence": f.evidence,
+            "healing": f.healing, "healed": f.undone(), "effective": view::effective(f), "evidence": f.evidence,
             "recovery": f.recovery,
         })).collect::<Vec<_>>()),
         "cpu_us_per_ok": {

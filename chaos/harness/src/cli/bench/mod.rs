@@ -8,28 +8,31 @@ mod plan;
 
 use std::collections::HashMap;
 use std::error::Error;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{ExitCode, Stdio};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use edges::signals::Signal;
-use nix::unistd::Pid;
+use hosts::process::{Child, Supervised};
 use record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, drawn_seed, unix_time_ms};
 use reports::OutputFile;
 use reports::internal::{BENCH_FILE, Bench, ExplainCommand, RESULTS_PAGE, SideBySide};
-use tokio::process::Command;
 use tokio::sync::watch;
 
 pub(super) use self::arguments::BenchArgs;
 use self::plan::Plan;
+use super::heal::heal_all_in;
 use super::outputs::{folder_error, new_folder_error};
-use super::{print_stderr, print_stdout, usage_error};
+use super::{directory_lock, print_stderr, print_stdout, usage_error};
 use crate::testbed::wait_for_interrupt;
 
 /// If this variable is set, the program is `loadgen`. A sweep thus needs no second file to be installed.
 pub(super) const AS_LOADGEN: &str = "WHITEWATER_AS_LOADGEN";
+
+/// Locked by the benchmark, and the standard input of each step. So it stays locked until the last step of a killed benchmark has ended.
+const STEP_LOCK_FILE: &str = ".step-lock";
 
 /// One step of one target in one round.
 #[derive(Clone, Copy)]
@@ -43,6 +46,7 @@ struct Benchmark<'a> {
     plan: Plan<'a>,
     root: PathBuf,
     record: Bench,
+    step_lock: File,
     /// How long the last measurement has taken, by step and column. Some stores start more slowly than the plan assumes.
     took: HashMap<(usize, usize), Duration>,
 }
@@ -54,20 +58,30 @@ pub(super) fn main(arguments: &BenchArgs) -> ExitCode {
         Ok(planned) => planned,
         Err(error) => return usage_error(error),
     };
-    let measure = || {
+    let measure = || -> Result<ExitCode, Box<dyn Error>> {
         let root = match &arguments.out {
             Some(out) => out.clone(),
             None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), "bench", unix_time_ms())?,
         };
-        Benchmark {
+        let Some(_lock) = directory_lock::lock(&root)? else {
+            let root = root.display();
+            return Ok(usage_error(format!(
+                "error: the benchmark in {root} is still running; stop it first"
+            )));
+        };
+        let step_lock = directory_lock::open(&root, STEP_LOCK_FILE)?;
+        // A file system without locks is no reason not to start.
+        let _ = step_lock.lock();
+        let benchmark = Benchmark {
             plan,
             root,
             record,
+            step_lock,
             took: HashMap::new(),
-        }
-        .measure(arguments.rounds)
+        };
+        Ok(super::exit_code(benchmark.measure(arguments.rounds)))
     };
-    super::exit_code(measure())
+    measure().unwrap_or_else(|error| super::exit_code(Err(error)))
 }
 
 /// A new record, or the one to go on with. Returns an error message.
@@ -103,7 +117,8 @@ impl Benchmark<'_> {
         let mut interrupt = runtime.block_on(async {
             super::watch_for_interrupt_with("ending the measurement, and writing the page")
         })?;
-        let written = fs::create_dir_all(&self.root).and_then(|()| self.plan.write_scenarios(&self.root));
+        runtime.block_on(heal_all_in(&self.root))?;
+        let written = self.plan.write_scenarios(&self.root);
         written.map_err(|error| format!("cannot write to {}: {error}", self.root.display()))?;
         self.record.write(&self.root)?;
         let turns = self.turns_left(rounds);
@@ -202,23 +217,19 @@ impl Benchmark<'_> {
             .join(&self.record.columns[turn.column].folder)
             .join(self.directory_of(turn));
         let log = out.with_extension("log");
-        let mut command = Command::new(super::executable());
-        command.args(self.plan.command(step, column, &self.root));
-        command
-            .arg(format!(
-                "--seed={}",
-                self.record.seed.wrapping_add(turn.round.into())
-            ))
-            .arg("--out")
-            .arg(&out);
+        let seed = format!("--seed={}", self.record.seed.wrapping_add(turn.round.into()));
+        let words = self.plan.command(step, column, &self.root).into_iter();
+        let words = words.chain([seed, "--out".to_owned()]).map(OsString::from);
+        let executable = super::executable();
+        let words = [executable.clone().into()]
+            .into_iter()
+            .chain(words)
+            .chain([out.clone().into()]);
+        let mut command = Supervised::Measurement.command(&executable, &Vec::from_iter(words));
         command
             .envs(step.is_sweep().then_some((AS_LOADGEN, "1")))
-            .envs(column.search_path.iter().map(|path| ("PATH", path)));
-        // In a group of its own, it gets one signal from here, and none from the terminal: a second one would skip its cleanup.
-        command
-            .env_remove("GITHUB_STEP_SUMMARY")
-            .stdin(Stdio::null())
-            .process_group(0);
+            .envs(column.search_path.iter().map(|path| ("PATH", path)))
+            .env_remove("GITHUB_STEP_SUMMARY");
         let ran = async {
             if RunFolder::open(&out).is_ok_and(|run| Bench::has_lost_writes(&run)) {
                 fs::rename(&out, out.with_extension(format!("lost-{}", unix_time_ms())))?;
@@ -227,16 +238,14 @@ impl Benchmark<'_> {
             }
             fs::create_dir_all(out.parent().unwrap_or(&out))?;
             let output = File::create(&log)?;
-            let mut child = command.stdout(output.try_clone()?).stderr(output).spawn()?;
+            command.stdin(self.step_lock.try_clone()?);
+            command.stdout(output.try_clone()?).stderr(output);
+            let mut child = Child::spawn(&mut command.into(), true)?;
             tokio::select! {
-                status = child.wait() => return status,
+                exit = child.wait(Duration::MAX) => return exit.map_err(io::Error::other),
                 () = wait_for_interrupt(interrupt) => {}
             }
-            if let Some(pid) = child.id() {
-                nix::sys::signal::kill(Pid::from_raw(pid as i32), Signal::SIGTERM)
-                    .map_err(io::Error::from)?;
-            }
-            child.wait().await
+            child.end(Supervised::Measurement).await.map_err(io::Error::other)
         };
         let status = ran
             .await
@@ -247,7 +256,7 @@ impl Benchmark<'_> {
         Ok(match verdict {
             Some(verdict) if verdict.outcome != Outcome::Error => Ok(verdict.outcome),
             Some(verdict) => Err(verdict.reason.lines().next().unwrap_or_default().to_owned()),
-            None if status.success() => Ok(Outcome::Pass),
+            None if status.is_success() => Ok(Outcome::Pass),
             None => Err(first_error(&log)
                 .unwrap_or_else(|| format!("its command ended with {status}; see {}", log.display()))),
         })

@@ -2,22 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use record::latest::LATEST;
 use record::{DEFAULT_RUNS_ROOT, HUNT_FILE, HUNT_PAGE, Hunt, OutputFile, io_error};
 
+use super::super::directory_lock::{self, LOCK_FILE};
+use super::super::heal::heal_all_in;
 use super::super::outputs::{folder_error, new_folder_error};
 use super::super::shrink::{other_violations, remove};
 use super::HuntArgs;
-use crate::runner::{heal, unhealed};
 
 /// Subdirectories of the runs, and of the scenarios of the finds.
 pub(super) const RUNS: &str = "runs";
 pub(super) const SHRUNK: &str = "shrunk";
-/// Locked while a process hunts in the directory. NFS can only lock a file that is open for writing.
-const LOCK_FILE: &str = ".lock";
 
 /// A directory that no other process hunts in.
 pub(super) struct Directory {
@@ -60,14 +59,6 @@ fn is_unfinished(file: &Path) -> bool {
     OutputFile::replaced_by(file).is_some_and(|file| file.ends_with(HUNT_FILE) || file.ends_with(HUNT_PAGE))
 }
 
-/// The runs of a hunt, and of its shrinking, that have left something behind or are still running.
-pub(in crate::cli) fn unhealed_runs(hunt: &Path) -> Vec<PathBuf> {
-    [RUNS, SHRUNK]
-        .iter()
-        .flat_map(|name| unhealed(&hunt.join(name)))
-        .collect()
-}
-
 impl Directory {
     /// Creates a directory unless it exists, and locks it; nothing if another process has it. The default is named after `store`.
     pub(super) fn lock(path: Option<PathBuf>, store: &str) -> Result<Option<Directory>, Box<dyn Error>> {
@@ -79,15 +70,7 @@ impl Directory {
                 record::unix_time_ms(),
             )?,
         };
-        fs::create_dir_all(&path).map_err(io_error("create the folder", &path))?;
-        let file = path.join(LOCK_FILE);
-        let lock = File::options().create(true).append(true).open(&file);
-        let lock = lock.map_err(io_error("create", &file))?;
-        Ok(match lock.try_lock() {
-            Err(TryLockError::WouldBlock) => None,
-            // A file system without locks is no reason not to hunt.
-            Ok(()) | Err(TryLockError::Error(_)) => Some(Directory { path, _lock: lock }),
-        })
+        Ok(directory_lock::lock(&path)?.map(|lock| Directory { path, _lock: lock }))
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -107,9 +90,7 @@ impl Directory {
 
     /// Ends what a killed hunt has left running, and removes the runs that its record does not know, since their numbers are used again.
     pub(super) async fn clean(&self, hunt: &Hunt) -> Result<(), Box<dyn Error>> {
-        for run in unhealed_runs(&self.path) {
-            heal(&run).await?;
-        }
+        heal_all_in(&self.path).await?;
         let entries = |folder: &Path| {
             fs::read_dir(folder)
                 .into_iter()

@@ -36,7 +36,6 @@ use tokio::sync::watch;
 
 pub(super) use self::arguments::HuntArgs;
 use self::directory::Directory;
-pub(super) use self::directory::unhealed_runs;
 use self::ledger::Ledger;
 use self::progress::Progress;
 use super::place::load_place;

@@ -12,6 +12,7 @@ use record::{Manifest, NodeInfo, RunFolder};
 use serde_yaml::Value;
 use storefile::StoreFile;
 
+use super::commands::Commands;
 use crate::runner::PLACE_FILE;
 use crate::scenario::{SCENARIO_FILE, STORE_FILE, Scenario};
 use crate::verdict::folder::FolderError;
@@ -29,6 +30,7 @@ const SECRET_BYTES_MIN: usize = 6;
 
 /// What is to be masked in one run.
 pub(super) struct Mask {
+    pub(super) commands: Commands,
     roots: BTreeSet<String>,
     /// Directories that are known in full, and so may have spaces; the longest first.
     directories: Vec<String>,
@@ -42,10 +44,8 @@ pub(super) struct Mask {
 
 impl Mask {
     pub(super) fn of(folder: &RunFolder) -> Result<Mask, FolderError> {
-        let (manifest, store) = (
-            folder.read_manifest()?,
-            Scenario::of_run(folder)?.0.cluster.target.value,
-        );
+        let (manifest, (scenario, _)) = (folder.read_manifest()?, Scenario::of_run(folder)?);
+        let (commands, store) = (Commands::of(&scenario, folder), scenario.cluster.target.value);
         let local = fs::read_dir("/").into_iter().flatten().flatten();
         let mut roots = BTreeSet::from_iter(local.filter_map(|entry| entry.file_name().into_string().ok()));
         roots.extend(USUAL_ROOTS.map(str::to_owned));
@@ -95,6 +95,7 @@ impl Mask {
         );
         names.sort_by_key(|(name, _)| Reverse(name.len()));
         Ok(Mask {
+            commands,
             roots,
             directories,
             names,
@@ -162,7 +163,7 @@ impl Mask {
     }
 
     fn text(&self, text: &str) -> String {
-        let mut text = self.without_directories(text);
+        let mut text = self.without_directories(&self.commands.text(text));
         for (name, replacement) in &self.names {
             let is_word = |at: &usize| {
                 !text[..*at].ends_with(is_in_word) && !text[at + name.len()..].starts_with(is_in_word)

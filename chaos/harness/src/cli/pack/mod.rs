@@ -1,10 +1,11 @@
 //! `chaos pack`: makes a masked copy of a record, checks that it has the same verdict, and writes it as an archive.
 
+mod commands;
 mod mask;
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -198,7 +199,10 @@ fn copy_file(
 ) -> io::Result<()> {
     let target = to.file(name);
     fs::create_dir_all(target.parent().unwrap_or(to.path()))?;
-    let mut input = BufReader::new(File::open(from.file(name))?);
+    let mut input: Box<dyn BufRead> = match mask.commands.file(from, name)? {
+        Some(text) => Box::new(io::Cursor::new(text)),
+        None => Box::new(BufReader::new(File::open(from.file(name))?)),
+    };
     let mut output = BufWriter::new(File::create(target)?);
     let (mut line, mut read, mut written) = (Vec::new(), 0, 0);
     while edges::input::read_line(&mut input, &mut line)? > 0 {

@@ -43,6 +43,8 @@ pub enum FaultStep {
     Happened,
     /// The fault was healed.
     Ended,
+    /// The time of the fault is over, and nothing was to heal it.
+    Expired,
     /// The fault could not be injected or healed.
     Failed,
 }
@@ -53,6 +55,7 @@ impl FaultStep {
         match self {
             FaultStep::Began | FaultStep::Happened => format!("injected: {what}"),
             FaultStep::Ended => format!("healed: {what}"),
+            FaultStep::Expired => format!("ended without `heal`: {what}"),
             FaultStep::Failed => what.to_owned(),
         }
     }
@@ -429,11 +432,16 @@ impl FaultRunner {
             FaultAction::GiveUp => ("given up", FaultStep::Failed),
             FaultAction::Inject if fault.length.is_zero() => ("injected", FaultStep::Happened),
             FaultAction::Inject => ("injected", FaultStep::Began),
+            FaultAction::Heal { .. } if self.injector.lacks_heal(number) => ("ended", FaultStep::Expired),
             FaultAction::Heal { .. } => ("healed", FaultStep::Ended),
         };
         let (step, what) = match result {
             // A fault without a duration was already reported at its injection.
-            Ok(Some(_)) if step == FaultStep::Ended && fault.length.is_zero() => return,
+            Ok(Some(_))
+                if matches!(step, FaultStep::Ended | FaultStep::Expired) && fault.length.is_zero() =>
+            {
+                return;
+            }
             Ok(Some(label)) if step == FaultStep::Failed => (step, format!("{done}: {label}")),
             Ok(Some(label)) => (step, label),
             Ok(None) => return,

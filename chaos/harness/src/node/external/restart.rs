@@ -13,7 +13,6 @@ const LINES_MAX: usize = 5;
 /// A command that starts a store, and may wait until that is ready. It goes on if this is dropped: it may be the store itself.
 #[derive(Debug)]
 pub(super) struct Restart {
-    command: String,
     shell: Child,
     /// The command's output. Not a pipe: the store may inherit it, and write to it for ever.
     output: File,
@@ -31,17 +30,13 @@ impl Restart {
             // A signal for the group of this process must not reach the store.
             .process_group(0)
             .spawn()?;
-        Ok(Restart {
-            command: command.to_owned(),
-            shell,
-            output,
-        })
+        Ok(Restart { shell, output })
     }
 
     /// How the command has failed, if it has.
     pub(super) fn failure(&mut self) -> Option<String> {
         let status = self.shell.try_wait().ok().flatten()?;
-        let (command, exit) = (&self.command, Exit::from(status));
+        let exit = Exit::from(status);
         if exit.is_success() {
             return None;
         }
@@ -49,7 +44,7 @@ impl Restart {
             Ok(output) if !output.is_empty() => format!(": {output}"),
             _ => String::new(),
         };
-        Some(format!("`{command}` has failed with {exit}{output}"))
+        Some(format!("the command in `restart` has failed with {exit}{output}"))
     }
 }
 

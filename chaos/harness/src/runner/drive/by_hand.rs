@@ -58,6 +58,7 @@ impl Driver<'_> {
                 injected: Some(from),
                 healing: is_over.then_some(period.until),
                 healed: is_over.then_some(period.until),
+                lacks_heal: true,
                 evidence: signs.into_iter().map(|sign| evidence_of(true, sign)).collect(),
                 recovery: Recovery::default(),
             });

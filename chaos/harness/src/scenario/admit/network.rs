@@ -90,7 +90,13 @@ impl Scenario {
     fn missing_program(&self) -> Option<String> {
         let mut programs = self.commands().filter_map(|words| words.program());
         let search_path = std::env::var_os("PATH");
-        programs.find(|name| hosts::process::find_program(name.as_ref(), search_path.as_deref()).is_none())
+        let missing = programs
+            .find(|name| hosts::process::find_program(name.as_ref(), search_path.as_deref()).is_none())?;
+        // A whole command may have been quoted by mistake.
+        Some(match missing.split_once(char::is_whitespace) {
+            Some((program, _)) => format!("{program} …"),
+            None => missing,
+        })
     }
 
     /// Set if the nodes would bypass the proxies, with the reason if the store would want namespaces.

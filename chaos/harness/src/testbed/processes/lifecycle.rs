@@ -156,6 +156,12 @@ impl Processes {
         }
     }
 
+    /// The errors of the run, as far as they are known before the shutdown.
+    pub(crate) fn errors_so_far(&mut self) -> RunErrors {
+        self.note_down_nodes();
+        self.errors.clone()
+    }
+
     /// Ends everything that the testbed has started. Returns the errors of the whole run that are not the effect of a fault.
     pub(crate) async fn shut_down(mut self) -> RunErrors {
         // Stop all polling.

@@ -56,7 +56,7 @@ use proofs::{Ending, Proofs, record};
 use removal::Removal;
 use requests::Requester;
 use traced::Traced;
-use user_commands::NamedNodes;
+use user_commands::UserCommands;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -94,7 +94,7 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     joining_nodes: BTreeMap<usize, JoiningNode>,
     removals: BTreeMap<usize, Removal>,
     links: BTreeMap<usize, ActiveLinkFault>,
-    user_commands: BTreeMap<usize, NamedNodes>,
+    user_commands: UserCommands,
 }
 
 impl Processes {
@@ -139,7 +139,7 @@ impl Processes<()> {
             traced: Traced::default(),
             addresses: admin::Addresses::default(),
             links: BTreeMap::new(),
-            user_commands: BTreeMap::new(),
+            user_commands: UserCommands::default(),
         }
     }
 }

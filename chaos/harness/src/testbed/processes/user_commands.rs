@@ -1,17 +1,17 @@
 //! Runs the commands of the fault `command`, and waits for their effect.
 
+use std::collections::BTreeMap;
 use std::io::{Read, Seek, SeekFrom};
 use std::ops::DerefMut;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use edges::secrets::{MASK, mask_command, mask_known};
+use edges::secrets::{mask_known, mask_line, program_of};
+use hosts::process::{Child, ChildError, Exit, Supervised};
 use hosts::{template, variables};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use rand::seq::IteratorRandom;
-use stores::target::Log;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::{Processes, wait_for_interrupt};
 use crate::analysis::Period;
@@ -19,17 +19,29 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::syntax::{Span, to_nanos};
 use crate::testbed::command::NodePart;
-use crate::testbed::{CommandCall, Deviation, Injection, NodePlaceholder, Result, Testbed};
+use crate::testbed::{
+    CommandCall, CommandLog, Deviation, Healing, Injection, NodePlaceholder, Result, Testbed, Unhealed,
+    program_name,
+};
 
-/// Of a longer output, only the end is shown.
+/// Of a longer output, only the end is kept.
 const OUTPUT_BYTES_MAX: i64 = 16 << 10;
 
 /// A shorter value of a variable is no secret, and would be found in any output.
 const HIDDEN_VALUE_BYTES_MIN: usize = 4;
 
-/// The nodes for which the placeholders of a fault stand, from its injection until it is healed.
+/// The commands of a run.
+#[derive(Default)]
+pub(super) struct UserCommands {
+    /// The executable that supervises them, and their log.
+    owner: Option<(PathBuf, Box<dyn CommandLog>)>,
+    /// The faults that may be in force, by their numbers, each with the command that heals it.
+    unhealed: BTreeMap<usize, (String, Option<CommandLine>)>,
+}
+
+/// The nodes for which the placeholders of a fault stand.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct NamedNodes {
+struct NamedNodes {
     leader: Option<usize>,
     follower: Option<usize>,
 }
@@ -45,6 +57,11 @@ impl NamedNodes {
 }
 
 impl<C: DerefMut<Target = Cluster>> Processes<C> {
+    /// Lets faults run commands, below the supervisor in `executable`.
+    pub(crate) fn allow_commands(&mut self, executable: PathBuf, log: Box<dyn CommandLog>) {
+        self.user_commands.owner = Some((executable, log));
+    }
+
     pub(super) async fn run_and_prove(
         &mut self,
         call: CommandCall<'_>,
@@ -52,8 +69,9 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         injection: &mut Injection<'_>,
     ) -> Result {
         let nodes = self.named_nodes(injection);
-        let words = match self.fill(call, nodes) {
-            Ok(words) => words,
+        let heal = call.heal.map(|heal| self.fill(heal, nodes)).transpose();
+        let (line, heal) = match heal.and_then(|heal| Ok((self.fill(call.run, nodes)?, heal))) {
+            Ok(lines) => lines,
             Err(why) => {
                 injection.remark = Some("not run".to_owned());
                 injection.add_evidence(false, format!("{why}; the command was not run"));
@@ -75,12 +93,25 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             );
             return Ok(());
         }
-        self.user_commands.insert(injection.number, nodes);
         let (began, mut interrupt) = (self.now(), self.interrupt.clone());
-        let ran = tokio::select! { ran = execute(&words, call.timeout) => ran?,
-        () = wait_for_interrupt(&mut interrupt) => {
-            injection.notes("the command was killed at the interrupt");
-            return Ok(()); } };
+        let (commands, number) = (&mut self.user_commands, injection.number);
+        // Listed first, since this process may be killed at any time.
+        commands.unhealed.insert(number, (line.program(), heal));
+        if let Err(error) = commands.list_unhealed() {
+            commands.unhealed.remove(&number);
+            return Err(error);
+        }
+        let ran = commands
+            .execute(&line, call.timeout, wait_for_interrupt(&mut interrupt))
+            .await?;
+        if call.heal.is_none() && matches!(ran.end, End::Exit(_)) {
+            commands.forget(number);
+        }
+        if matches!(ran.end, End::Interrupt) {
+            injection.notes(ran.to_string());
+            return Ok(());
+        }
+        let ran = commands.demand_success(&ran)?;
         let deadline = self.now() + to_nanos(within);
         loop {
             let signs = self.monitor.signs().since(began);
@@ -118,14 +149,19 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         call: CommandCall<'_>,
         injection: &mut Injection<'_>,
     ) -> Result {
-        let Some(&nodes) = self.user_commands.get(&injection.number) else {
-            return Ok(());
+        let commands = &mut self.user_commands;
+        injection.healing = match commands.unhealed.get(&injection.number) {
+            None => Healing::NotPlanned,
+            Some((_, None)) => Healing::Impossible,
+            Some((_, Some(heal))) => {
+                let ran = commands
+                    .execute(heal, call.timeout, std::future::pending())
+                    .await?;
+                injection.notes(commands.demand_success(&ran)?);
+                commands.forget(injection.number);
+                Healing::Undone
+            }
         };
-        let words = self
-            .fill(call, nodes)
-            .map_err(|why| ClusterError::here(format!("`heal` cannot run: {why}")))?;
-        injection.notes(execute(&words, call.timeout).await?);
-        self.user_commands.remove(&injection.number);
         Ok(())
     }
 
@@ -141,13 +177,8 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
     }
 
     /// The words with their placeholders replaced, or which node is missing for that.
-    fn fill(
-        &self,
-        call: CommandCall<'_>,
-        nodes: NamedNodes,
-    ) -> std::result::Result<CommandLine, &'static str> {
-        let mut wanted = call
-            .words
+    fn fill(&self, words: &[String], nodes: NamedNodes) -> std::result::Result<CommandLine, &'static str> {
+        let mut wanted = words
             .iter()
             .flat_map(|word| NodePlaceholder::all_in(word))
             .flatten();
@@ -179,8 +210,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 None => word.clone(),
             }
         };
-        let filled =
-            |with_variables| Vec::from_iter(call.words.iter().map(|word| fill(word, with_variables)));
+        let filled = |with_variables| Vec::from_iter(words.iter().map(|word| fill(word, with_variables)));
         Ok(CommandLine {
             words: filled(true),
             written: filled(false),
@@ -196,17 +226,14 @@ struct CommandLine {
 }
 
 impl CommandLine {
-    /// What the command has printed, without its secrets and the values of its variables.
+    fn program(&self) -> String {
+        program_name(&self.written).unwrap_or_default()
+    }
+
+    /// What the command has printed, without the values of its variables and what looks like a secret.
     fn masked(&self, printed: &str) -> String {
         let names = self.written.iter().flat_map(|word| variables::names(word));
-        let words = self.words.iter().zip(mask_command(&self.words));
-        let secrets = words.filter_map(|(word, masked)| {
-            let (before, after) = masked.split_once(MASK)?;
-            word.strip_prefix(before)?
-                .strip_suffix(after)
-                .filter(|secret| !secret.is_empty())
-        });
-        let printed = secrets.fold(mask_known(printed), |text, secret| text.replace(secret, MASK));
+        let printed = String::from_iter(printed.lines().map(|line| mask_line(line) + "\n"));
         names.fold(printed, |text, name| match std::env::var(name) {
             Ok(value) if value.len() >= HIDDEN_VALUE_BYTES_MIN => {
                 text.replace(&value, &format!("{{env.{name}}}"))
@@ -216,64 +243,113 @@ impl CommandLine {
     }
 }
 
-/// Kills a command with all that it has started, unless it has ended by itself: what a healing leaves running may be a node.
-struct Unfinished(Option<Pid>);
+/// A command that has ended. It is displayed without its arguments and its output.
+struct Ran {
+    program: String,
+    end: End,
+    took: Duration,
+    printed: String,
+}
 
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            // It may have ended meanwhile.
-            let _ = killpg(group, Signal::SIGKILL);
+enum End {
+    Exit(Exit),
+    Timeout(Duration),
+    Interrupt,
+}
+
+impl std::fmt::Display for Ran {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "`{}` ", self.program)?;
+        match self.end {
+            End::Exit(exit) if exit.is_success() => write!(f, "ended after {:.1?}", self.took),
+            End::Exit(exit) => write!(f, "ended with {exit}"),
+            End::Timeout(limit) => write!(f, "was killed after its `timeout` of {}", Span(limit)),
+            End::Interrupt => write!(f, "was cut short by the interrupt"),
         }
     }
 }
 
-/// Runs a program, and demands the exit code 0. The result and the error say what it has printed.
-async fn execute(line: &CommandLine, limit: Duration) -> Result<String> {
-    let (words, shown) = (
-        &line.words,
-        mask_known(&record::format::command(&mask_command(&line.written))),
-    );
-    let not_run = |error: std::io::Error| ClusterError::here(format!("cannot run `{shown}`: {error}"));
-    // Not a pipe, which a process in the background would keep open.
-    let mut output = tempfile::tempfile().map_err(not_run)?;
-    let mut command = tokio::process::Command::new(&words[0]);
-    command.args(&words[1..]).stdin(Stdio::null()).process_group(0);
-    command
-        .stdout(output.try_clone().map_err(not_run)?)
-        .stderr(output.try_clone().map_err(not_run)?);
-    let (began, mut child) = (Instant::now(), command.spawn().map_err(not_run)?);
-    let mut unfinished = Unfinished(child.id().map(|pid| Pid::from_raw(pid.cast_signed())));
-    let exit = timeout(limit, child.wait())
-        .await
-        .ok()
-        .transpose()
-        .map_err(not_run)?;
-    unfinished.0.take_if(|_| exit.is_some());
-    drop(unfinished);
+impl UserCommands {
+    fn owner(&self) -> Result<&(PathBuf, Box<dyn CommandLog>)> {
+        let unsupported = || ClusterError::Unsupported("run commands".to_owned());
+        self.owner.as_ref().ok_or_else(unsupported)
+    }
 
-    let mut printed = Vec::new();
-    output
-        .seek(SeekFrom::End(-OUTPUT_BYTES_MAX))
-        .or_else(|_| output.seek(SeekFrom::Start(0)))
-        .map_err(not_run)?;
-    output.read_to_end(&mut printed).map_err(not_run)?;
-    let printed = match Log::new(&line.masked(&String::from_utf8_lossy(&printed)))
-        .excerpt()
-        .join(" | ")
-    {
-        text if text.is_empty() => "printed nothing".to_owned(),
-        text => format!("printed: {text}"),
-    };
-    let how = match exit {
-        Some(exit) if exit.success() => {
-            return Ok(format!(
-                "`{shown}` ended after {:.1?}, and {printed}",
-                began.elapsed()
-            ));
+    fn list_unhealed(&self) -> Result {
+        let masked = |heal: &CommandLine| heal.written.iter().map(|word| mask_known(word)).collect();
+        let commands = self.unhealed.values().map(|(program, heal)| Unhealed {
+            program: program.clone(),
+            heal: heal.as_ref().map(masked),
+        });
+        let listed = self.owner()?.1.set_unhealed(commands.collect());
+        listed.map_err(|error| ClusterError::here(reports::with_causes(&error)))
+    }
+
+    fn forget(&mut self, number: usize) {
+        self.unhealed.remove(&number);
+        // The fault is over all the same. A full disk is reported elsewhere.
+        if let Err(error) = self.list_unhealed() {
+            tracing::warn!("{error}");
         }
-        Some(exit) => format!("ended with {exit}"),
-        None => format!("was killed after its `timeout` of {}", Span(limit)),
-    };
-    Err(ClusterError::here(format!("`{shown}` {how}, and {printed}")))
+    }
+
+    /// Runs a command until it ends, its time is over, or `interrupt` is ready.
+    async fn execute(
+        &self,
+        line: &CommandLine,
+        limit: Duration,
+        interrupt: impl Future<Output = ()>,
+    ) -> Result<Ran> {
+        let program = line.program();
+        let not_run = |error: std::io::Error| ClusterError::here(format!("cannot run `{program}`: {error}"));
+        // Not a pipe, which a process in the background would keep open.
+        let mut output = tempfile::tempfile().map_err(not_run)?;
+        let sets_variables = (program_of(&line.written) != Some(0)).then(|| "env".to_owned());
+        let words = Vec::from_iter(sets_variables.iter().chain(&line.words));
+        let mut command = Supervised::Fault.command(&self.owner()?.0, &words);
+        command
+            .stdin(Stdio::null())
+            .stdout(output.try_clone().map_err(not_run)?)
+            .stderr(output.try_clone().map_err(not_run)?);
+        let began = Instant::now();
+        let mut child = Child::spawn(&mut command.into(), true).map_err(not_run)?;
+        let lost = |error: ChildError| ClusterError::here(format!("`{program}` {error}"));
+        let end = tokio::select! {
+            exit = child.wait(limit) => match exit {
+                Err(ChildError::StillRunning(_)) => End::Timeout(limit),
+                exit => End::Exit(exit.map_err(lost)?),
+            },
+            () = interrupt => End::Interrupt,
+        };
+        if !matches!(end, End::Exit(_)) {
+            child.end(Supervised::Fault).await.map_err(lost)?;
+        }
+        let (took, mut printed) = (began.elapsed(), Vec::new());
+        output
+            .seek(SeekFrom::End(-OUTPUT_BYTES_MAX))
+            .or_else(|_| output.seek(SeekFrom::Start(0)))
+            .and_then(|_| output.read_to_end(&mut printed))
+            .map_err(not_run)?;
+        Ok(Ran {
+            program,
+            end,
+            took,
+            printed: line.masked(&String::from_utf8_lossy(&printed)),
+        })
+    }
+
+    /// Demands the exit code 0, and says how the command has ended. The output of one that has failed goes into the log.
+    fn demand_success(&self, ran: &Ran) -> Result<String> {
+        if matches!(ran.end, End::Exit(exit) if exit.is_success()) {
+            return Ok(ran.to_string());
+        }
+        if ran.printed.trim().is_empty() {
+            return Err(ClusterError::here(format!("{ran} without any output")));
+        }
+        let kept = self.owner()?.1.keep_output(&format!("{ran}:\n{}", ran.printed));
+        Err(ClusterError::here(match kept {
+            Ok(file) => format!("{ran}; its output is in {file} of the run folder"),
+            Err(error) => format!("{ran}; its output is lost: {}", reports::with_causes(&error)),
+        }))
+    }
 }

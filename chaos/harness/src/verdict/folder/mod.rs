@@ -107,7 +107,7 @@ impl Unfinished {
 }
 
 /// Writes all of a record but its events and observations, which the engine has written. Returns the timeline without its samples: they
-/// are too large to copy.
+/// are too large to copy. A further call brings the errors of the run up to date.
 pub(crate) fn write_record(
     scenario: &Scenario,
     folder: &RunFolder,
@@ -121,6 +121,10 @@ pub(crate) fn write_record(
     );
     record.written = Some(WrittenDeadlines::of(scenario));
     mask_errors(record);
+    record
+        .plan
+        .iter_mut()
+        .for_each(|fault| fault.kind.hide_arguments());
     if !record.settings_in_force.is_empty() {
         let shown = mask_settings(record.settings_in_force.clone());
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(shown);
@@ -139,9 +143,16 @@ pub(crate) fn write_record(
     if let Some(load) = record.load_statistics() {
         folder.write_load(load)?;
     }
-    folder.write_answers(&record.answers)?;
-    for kind in KINDS {
-        kind.write(&scenario.workloads(), &record.histories, folder)?;
+    if !record.has_written_histories {
+        // An attempt that has failed may have left a part of a file.
+        for file in KINDS.iter().map(|kind| kind.file()).chain([ANSWERS_FILE]) {
+            let _ = std::fs::remove_file(folder.file(file));
+        }
+        folder.write_answers(&record.answers)?;
+        for kind in KINDS {
+            kind.write(&scenario.workloads(), &record.histories, folder)?;
+        }
+        record.has_written_histories = true;
     }
     // The judge will meet the same panic, and report it. The record is kept for a build that is mended.
     let phases = crate::panics::catch(|| with_timeline(scenario, record, |run| validity::phases(run.record)))

@@ -8,7 +8,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use hosts::process::{exec_command, find_program, group_command, task_command};
+use hosts::process::{Supervised, exec_command, find_program, group_command};
 
 use super::{LocalError, NodeCommand, Package, Program};
 
@@ -66,7 +66,7 @@ impl Installed {
     /// The command that runs a program with its arguments. What it has started ends with it.
     #[doc(hidden)]
     pub fn run_task(&self, words: &[String]) -> Command {
-        task_command(&self.executable, words)
+        Supervised::Task.command(&self.executable, words)
     }
 
     /// Finds a program that belongs to this package.

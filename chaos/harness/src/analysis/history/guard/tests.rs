@@ -199,6 +199,7 @@ fn swaps_that_race_without_a_fault_are_doubted() {
         injected: Some(1),
         healing: Some(6),
         healed: Some(6),
+        lacks_heal: false,
         evidence: Vec::new(),
         recovery: Recovery::default(),
     });
@@ -291,6 +292,7 @@ fn a_node_that_is_down_acknowledges_nothing() {
         injected: Some(1),
         healing: Some(22),
         healed: Some(22),
+        lacks_heal: false,
         evidence: Vec::new(),
         recovery: Recovery::default(),
     });
@@ -355,6 +357,7 @@ fn a_body_without_a_length_is_in_doubt_only_where_a_fault_can_have_cut_it() {
             injected: Some(from),
             healing: Some(from + 1),
             healed: Some(from + 1),
+            lacks_heal: false,
             evidence: Vec::new(),
             recovery: Recovery::default(),
         });

@@ -142,6 +142,7 @@ impl Run {
                 injected: Some(time(10.01)),
                 healing: Some(time(20.0)),
                 healed: Some(time(20.01)),
+                lacks_heal: false,
                 evidence: Vec::new(),
                 recovery: Recovery::default(),
                 targets: if target == "all" {
