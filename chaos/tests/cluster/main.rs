@@ -15,6 +15,7 @@ mod etcd;
 mod every_store;
 mod foreign;
 mod groups;
+mod leftovers;
 mod links;
 mod locks;
 mod machine_faults;

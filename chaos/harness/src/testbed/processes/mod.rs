@@ -55,7 +55,7 @@ use proofs::{Ending, Proofs, record};
 use removal::Removal;
 use requests::Requester;
 use traced::Traced;
-use user_commands::NamedNodes;
+use user_commands::UserCommands;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -91,7 +91,7 @@ pub(crate) struct Processes {
     joining_nodes: BTreeMap<usize, JoiningNode>,
     removals: BTreeMap<usize, Removal>,
     links: BTreeMap<usize, ActiveLinkFault>,
-    user_commands: BTreeMap<usize, NamedNodes>,
+    user_commands: UserCommands,
 }
 
 impl Processes {
@@ -119,7 +119,7 @@ impl Processes {
             traced: Traced::default(),
             addresses: admin::Addresses::default(),
             links: BTreeMap::new(),
-            user_commands: BTreeMap::new(),
+            user_commands: UserCommands::default(),
         }
     }
 
