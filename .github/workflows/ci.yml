@@ -24,11 +24,11 @@ jobs:
       # The SSH hosts of the tests are network and mount namespaces.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: manual, path: target/manual, if-no-files-found: error }
 
   advisories:
@@ -36,6 +36,6 @@ jobs:
     timeout-minutes: 20
     container: rust:1.95-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: .ci/advisories

@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: .ci/release-notes "$GITHUB_REF_NAME" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" >>"$GITHUB_STEP_SUMMARY"
 
@@ -39,13 +39,13 @@ jobs:
       # `.ci/try` starts containers.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/build-static
       - run: .ci/package target/static "target/$(rustc --print host-tuple)/release"
       - run: .ci/try target/static
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: "packed-${{ matrix.architecture }}", path: target/static, if-no-files-found: error }
 
   # The action with the new archive, directly on a runner, as a store's repository uses it.
@@ -54,14 +54,15 @@ jobs:
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-24.04, architecture: amd64 }
+          # The runner of the example in the manual.
+          - { runner: ubuntu-latest, architecture: amd64 }
           - { runner: ubuntu-24.04-arm, architecture: arm64 }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { name: "packed-${{ matrix.architecture }}", path: target/static }
       - run: sudo apt-get update && sudo apt-get install -y etcd-server
       - id: archive
@@ -83,9 +84,9 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { pattern: packed-*, path: target/packed }
       - run: .ci/publish "$GITHUB_REF_NAME" target/packed/*
         env:
