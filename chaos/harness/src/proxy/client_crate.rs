@@ -2,7 +2,7 @@
 //!
 //! The crate blocks, must not be created or dropped in async code, ignores HTTP statuses, has a fixed timeout of 30 s, and panics on some
 //! network errors. It cannot redirect a proxy, update a toxic, remove one of several, or add one with a name of its own or of the type
-//! `reset_peer`. Nor can it read a toxic with a value beyond 32 bits.
+//! `reset_peer`. Nor can it read a toxic with a value beyond 32 bits, or send a token.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -31,13 +31,13 @@ pub(super) struct ClientCrate {
 }
 
 impl ClientCrate {
-    pub(super) fn new(server: SocketAddr, timeout: Duration) -> Self {
+    pub(super) fn new(server: SocketAddr, timeout: Duration, needs_token: bool) -> Self {
         let environment = check_environment(server.ip(), |name| std::env::var(name).ok());
         let environment = environment.inspect_err(|why| tracing::debug!("toxiproxy_rust is not used: {why}"));
         Self {
             server,
             timeout,
-            is_usable: environment.is_ok(),
+            is_usable: environment.is_ok() && !needs_token,
             client: Cell::new(None),
         }
     }

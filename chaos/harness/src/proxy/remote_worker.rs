@@ -19,6 +19,9 @@ use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
 /// How long to wait for one response.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The variable with the token that a server demands. The server reads the same one.
+const TOKEN_VARIABLE: &str = "TOXIPROXY_AUTH_TOKEN";
+
 /// A proxy as the server reports it. Other clients may have added toxics unknown to this program, so they are parsed
 /// only when needed.
 #[derive(Debug, Deserialize)]
@@ -47,6 +50,7 @@ pub(super) struct Worker {
     #[cfg(feature = "toxiproxy")]
     client: ClientCrate,
     http: ureq::Agent,
+    token: Option<String>,
     created: BTreeSet<String>,
     /// The current action, for error messages.
     pub(super) action: String,
@@ -54,10 +58,14 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn new(server: SocketAddr) -> Self {
-        Self::with_timeout(server, CALL_TIMEOUT)
+        let token = std::env::var(TOKEN_VARIABLE)
+            .ok()
+            .filter(|token| !token.is_empty());
+        token.iter().for_each(|token| edges::secrets::remember(token));
+        Self::with(server, token, CALL_TIMEOUT)
     }
 
-    fn with_timeout(server: SocketAddr, timeout: Duration) -> Self {
+    fn with(server: SocketAddr, token: Option<String>, timeout: Duration) -> Self {
         let http = ureq::Agent::config_builder()
             .proxy(None)
             .http_status_as_error(false)
@@ -67,8 +75,9 @@ impl Worker {
         Self {
             server,
             #[cfg(feature = "toxiproxy")]
-            client: ClientCrate::new(server, timeout),
+            client: ClientCrate::new(server, timeout, token.is_some()),
             http,
+            token,
             created: BTreeSet::new(),
             action: String::new(),
         }
@@ -391,10 +400,10 @@ impl Worker {
         };
         let url = format!("http://{}/{path}", self.server);
         let sent = match (method, body) {
-            ("POST", Some(body)) => self.http.post(&url).send_json(body),
-            ("POST", None) => self.http.post(&url).send_empty(),
-            ("DELETE", _) => self.http.delete(&url).call(),
-            _ => self.http.get(&url).call(),
+            ("POST", Some(body)) => self.authorized(self.http.post(&url)).send_json(body),
+            ("POST", None) => self.authorized(self.http.post(&url)).send_empty(),
+            ("DELETE", _) => self.authorized(self.http.delete(&url)).call(),
+            _ => self.authorized(self.http.get(&url)).call(),
         };
         let mut response = sent.map_err(unreachable)?;
         let text = response.body_mut().read_to_string().map_err(unreachable)?;
@@ -402,12 +411,23 @@ impl Worker {
         if status.is_success() {
             return Ok(text);
         }
+        let mut body = error_message(&text);
+        if status == ureq::http::StatusCode::UNAUTHORIZED {
+            body += &format!("; set {TOKEN_VARIABLE} to the token of the server");
+        }
         Err(ProxyError::Refused {
             server: self.server.to_string(),
             action: self.action.clone(),
             status: status.as_u16(),
-            body: error_message(&text),
+            body,
         })
+    }
+
+    fn authorized<B>(&self, request: ureq::RequestBuilder<B>) -> ureq::RequestBuilder<B> {
+        match &self.token {
+            Some(token) => request.header("Authorization", format!("Bearer {token}")),
+            None => request,
+        }
     }
 }
 
@@ -444,12 +464,34 @@ mod tests {
 
     use super::*;
 
+    #[tokio::test]
+    async fn a_token_is_sent_and_a_missing_one_is_named() {
+        use axum::http::{HeaderMap, StatusCode};
+        let answer = async |headers: HeaderMap| match headers.get("authorization") {
+            Some(sent) if sent == "Bearer right" => (StatusCode::OK, r#"{"version":"2.13.0"}"#),
+            _ => (StatusCode::UNAUTHORIZED, r#"{"error":"unauthorized"}"#),
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = listener.local_addr().unwrap();
+        tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
+        let asked = tokio::task::spawn_blocking(move || {
+            let version =
+                |token: Option<&str>| Worker::with(server, token.map(str::to_owned), CALL_TIMEOUT).version();
+            version(Some("right")).unwrap();
+            for token in [None, Some("wrong")] {
+                let error = version(token).unwrap_err().to_string();
+                assert!(error.contains(TOKEN_VARIABLE), "{error}");
+            }
+        });
+        asked.await.unwrap();
+    }
+
     /// Otherwise, the end of a run would wait for every proxy anew.
     #[test]
     fn a_server_that_does_not_respond_is_asked_only_once_to_delete_proxies() {
         // The system accepts connections, but nothing reads from them.
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut worker = Worker::with_timeout(server.local_addr().unwrap(), Duration::from_millis(100));
+        let mut worker = Worker::with(server.local_addr().unwrap(), None, Duration::from_millis(100));
         worker.created = BTreeSet::from(["n1-n2", "n2-n1"].map(str::to_owned));
         let deleted = worker.delete_created();
         assert!(
