@@ -208,6 +208,37 @@ async fn a_certificate_of_another_authority_is_no_missing_node() {
 }
 
 #[tokio::test]
+async fn the_authorities_of_psql_count() {
+    let ((config, _), (_, other)) = (certified(), certified());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("postgres://{}?sslmode=require", listener.local_addr().unwrap());
+    thread::spawn(move || {
+        let mut stream = listener.accept().unwrap().0;
+        agree(&mut stream);
+        let _ = ServerConnection::new(Arc::new(config))
+            .unwrap()
+            .complete_io(&mut stream);
+    });
+    let out = tempfile::tempdir().unwrap();
+    let mut command = loadgen(&[
+        "run",
+        "--rate",
+        "5",
+        "--duration",
+        "1s",
+        "--target",
+        &url,
+        "--out",
+    ]);
+    let output = command
+        .arg(out.path().join("run"))
+        .env("PGSSLROOTCERT", other.path())
+        .output();
+    let said = String::from_utf8(timeout(TEST_TIMEOUT, output).await.unwrap().unwrap().stderr).unwrap();
+    assert!(said.contains("invalid peer certificate"), "{said}");
+}
+
+#[tokio::test]
 async fn a_server_that_demands_tls_is_no_missing_node() {
     let postgres = error_message("postgres", &[], |stream| {
         read_until(stream, b"UTF8\0\0");

@@ -5,10 +5,11 @@ use rustls::CertificateError;
 use rustls::pki_types::{ServerName, SignatureVerificationAlgorithm, UnixTime};
 use x509_parser::asn1_rs::{Any, FromDer, Oid};
 use x509_parser::certificate::X509Certificate;
+use x509_parser::extensions::{GeneralName, ParsedExtension, X509Extension};
 use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
 use x509_parser::x509::{AlgorithmIdentifier, X509Version};
 
-pub(super) struct Certificate<'a>(X509Certificate<'a>);
+pub(super) struct Certificate<'a>(pub(super) X509Certificate<'a>);
 
 impl<'a> Certificate<'a> {
     pub(super) fn read(der: &'a [u8]) -> Option<Certificate<'a>> {
@@ -62,13 +63,42 @@ impl<'a> Certificate<'a> {
         self.0.issuer().as_raw() == self.0.subject().as_raw()
     }
 
+    /// Whether the other certificate names this one as its issuer. That says nothing about the signature.
+    pub(super) fn is_named_by(&self, other: &Certificate<'_>) -> bool {
+        let own_key = self.extensions().find_map(|extension| match extension {
+            ParsedExtension::SubjectKeyIdentifier(key) => Some(key.0),
+            _ => None,
+        });
+        let fits = |extension: &ParsedExtension<'_>| match extension {
+            ParsedExtension::AuthorityKeyIdentifier(named) => {
+                let keys = named.key_identifier.as_ref().zip(own_key);
+                let mut issuers = named.authority_cert_issuer.iter().flatten();
+                keys.is_none_or(|(named, own)| named.0 == own)
+                    && named
+                        .authority_cert_serial
+                        .is_none_or(|serial| serial == self.0.raw_serial())
+                    && issuers.all(|issuer| match issuer {
+                        GeneralName::DirectoryName(name) => name.as_raw() == self.0.issuer().as_raw(),
+                        _ => true,
+                    })
+            }
+            _ => true,
+        };
+        self.0.subject().as_raw() == other.0.issuer().as_raw() && other.extensions().all(fits)
+    }
+
+    pub(super) fn extensions(&self) -> impl Iterator<Item = &ParsedExtension<'a>> {
+        self.0.extensions().iter().map(X509Extension::parsed_extension)
+    }
+
     pub(super) fn has_issued(
         &self,
         other: &Certificate<'_>,
         algorithms: &[&dyn SignatureVerificationAlgorithm],
     ) -> bool {
+        let is_named = self.is_named_by(other);
         let other = &other.0;
-        self.0.subject().as_raw() == other.issuer().as_raw()
+        is_named
             && algorithms.iter().any(|algorithm| {
                 is_algorithm(&other.signature_algorithm, &algorithm.signature_alg_id())
                     && self.has_signed(

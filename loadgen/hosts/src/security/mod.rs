@@ -1,6 +1,7 @@
 //! TLS certificates and tokens for connections to nodes.
 
 mod certificate;
+mod chain;
 pub mod client;
 mod secret;
 mod token;

@@ -1,21 +1,22 @@
 //! Which certificates of servers a client accepts.
 //!
-//! The authorities of the system count by the rules of the Web PKI. A file that the user names counts as it does for OpenSSL, and so for
-//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name
-//! counts.
+//! No certificate passes that OpenSSL, and so the stores' own tools, would refuse: see [`chain`](super::chain). With the authorities of the
+//! system, the rules of the Web PKI apply too. With a file that the user names, a certificate may have version 1, and without alternative
+//! names its common name counts.
 
 use std::path::{Path, PathBuf};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 use serde::{Deserialize, Serialize};
 
 use super::certificate::Certificate;
+use super::chain::Trusted;
 
 /// In place of a file: the certificate authorities of the system.
 pub const SYSTEM: &str = "system";
@@ -36,9 +37,9 @@ pub enum Verify {
 #[derive(Debug)]
 pub(super) struct Verifier {
     verify: Verify,
-    roots: RootCertStore,
-    /// The certificates of the user's file.
-    own: Vec<CertificateDer<'static>>,
+    trusted: Trusted,
+    /// Whether the user has named the file of the authorities.
+    is_own: bool,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -47,63 +48,36 @@ impl Verifier {
         own: Vec<CertificateDer<'static>>,
         verify: Verify,
     ) -> Result<Verifier, Error> {
-        let mut roots = RootCertStore::empty();
-        for certificate in &own {
-            roots.add(certificate.clone())?;
+        let mut trusted = Trusted::default();
+        for certificate in own {
+            trusted.add(certificate)?;
         }
-        Ok(Verifier::new(verify, roots, own))
+        Ok(Verifier::new(verify, trusted, true))
     }
 
     /// A verifier that trusts the authorities that OpenSSL would find.
     pub(super) fn with_system_roots(verify: Verify) -> Result<Verifier, Error> {
-        let mut roots = RootCertStore::empty();
+        let mut trusted = Trusted::default();
         if verify != Verify::Nothing {
             let files = system_files().into_iter();
             let found = files.filter_map(|file| CertificateDer::pem_file_iter(file).ok());
-            roots.add_parsable_certificates(found.flat_map(|file| file.map_while(Result::ok)));
-            if roots.is_empty() {
+            let certificates = found.flat_map(|file| file.map_while(Result::ok));
+            if certificates.filter_map(|one| trusted.add(one).ok()).count() == 0 {
                 return Err(Error::General(
                     "this system has no certificate authorities; install ca-certificates, or name a file with --tls-ca"
                         .to_owned(),
                 ));
             }
         }
-        Ok(Verifier::new(verify, roots, Vec::new()))
+        Ok(Verifier::new(verify, trusted, false))
     }
 
-    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Verifier {
+    fn new(verify: Verify, trusted: Trusted, is_own: bool) -> Verifier {
         Verifier {
             verify,
-            roots,
-            own,
+            trusted,
+            is_own,
             algorithms: crypto::ring::default_provider().signature_verification_algorithms,
-        }
-    }
-
-    fn check_authority(
-        &self,
-        der: &CertificateDer<'_>,
-        shown: &Certificate<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<(), Error> {
-        if self.own.iter().any(|own| **own == **der) {
-            return Ok(shown.check_time(now)?);
-        }
-        if shown.is_version_1() {
-            let mut own = self.own.iter().filter_map(|own| Certificate::read(own));
-            let issuer = own.find(|own| own.has_issued(shown, self.algorithms.all));
-            issuer.ok_or(CertificateError::UnknownIssuer)?.check_time(now)?;
-            return Ok(shown.check_time(now)?);
-        }
-        let parsed = ParsedCertificate::try_from(der)?;
-        let all = self.algorithms.all;
-        match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all) {
-            // `rustls` objects that the certificate is marked as a CA, but what the user has to fix is the unknown issuer.
-            Err(Error::InvalidCertificate(CertificateError::Other(_))) if shown.is_self_issued() => {
-                Err(CertificateError::UnknownIssuer.into())
-            }
-            result => result,
         }
     }
 
@@ -113,7 +87,7 @@ impl Verifier {
         shown: &Certificate<'_>,
         name: &ServerName<'_>,
     ) -> Result<(), Error> {
-        if shown.has_alternative_names() || self.own.is_empty() {
+        if shown.has_alternative_names() || !self.is_own {
             verify_server_name(&ParsedCertificate::try_from(der)?, name)
         } else if shown.has_common_name(name) {
             Ok(())
@@ -134,7 +108,7 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let shown = Certificate::read(der).ok_or(CertificateError::BadEncoding)?;
         if self.verify != Verify::Nothing {
-            self.check_authority(der, &shown, intermediates, now)?;
+            self.trusted.check(der, intermediates, now, self.algorithms.all)?;
         }
         if self.verify == Verify::Full {
             self.check_name(der, &shown, name)?;

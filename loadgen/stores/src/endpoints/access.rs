@@ -68,7 +68,14 @@ impl Endpoints {
         if files.ca.is_none() && self.mode().is_none() {
             self.refuse_tls_of_environment()?;
         }
-        let (verify, user) = (self.settle_tls(&mut files)?, self.setting(USER));
+        let mut mode = self.mode();
+        if self.dialect.is_libpq && files.ca.is_none() && mode != Some(Mode::Disable) {
+            files.ca = std::env::var_os("PGSSLROOTCERT")
+                .filter(|file| !file.is_empty())
+                .map(PathBuf::from);
+            mode = mode.or(files.ca.is_some().then_some(Mode::Prefer));
+        }
+        let (verify, user) = (self.settle_tls(mode, &mut files)?, self.setting(USER));
         let sources = Sources {
             password: self.password(files.token.is_some(), user.is_some())?,
             user: user.map(str::to_owned),
@@ -121,10 +128,10 @@ impl Endpoints {
     }
 
     /// Leaves a CA in `files` exactly if TLS is used. Returns what is verified, if that is not everything.
-    fn settle_tls(&self, files: &mut SecurityFiles) -> Result<Option<Verify>, String> {
+    fn settle_tls(&self, mode: Option<Mode>, files: &mut SecurityFiles) -> Result<Option<Verify>, String> {
         let has_files = files.ca.is_some() || files.certificate.is_some();
         let names_system = files.ca.as_deref() == Some(Path::new(SYSTEM));
-        let verify = match self.mode() {
+        let verify = match mode {
             // With the system's CAs, libpq demands TLS.
             Some(Mode::Prefer) if names_system && self.dialect.is_libpq => None,
             // Anybody can get a certificate from one of the system's CAs, so those count only together with the name of the host.
