@@ -33,6 +33,15 @@ async fn a_crowd_of_idle_connections_does_not_take_the_files_that_the_log_needs(
         .map(|_| TcpStream::connect(("127.0.0.1", port)).unwrap())
         .collect();
     node.log_contains("the limit (--max-connections)").await;
+    for command in ["status", "member list"] {
+        let said = crate::common::said(&crate::common::server(&format!(
+            "ctl --endpoint 127.0.0.1:{port} {command}"
+        )));
+        assert!(
+            said.contains("--max-connections") && !said.contains("--tls-ca"),
+            "{said}"
+        );
+    }
     // More than a segment of the log holds, so new files are needed meanwhile.
     for number in 0..40 {
         let key = format!("k{}", number % 4);

@@ -107,6 +107,7 @@ impl Client {
                 Ok(channel) => {
                     reached = true;
                     self.fetch(
+                        address,
                         MaintenanceServiceClient::new(channel),
                         args,
                         destination,
@@ -134,6 +135,7 @@ impl Client {
 
     async fn fetch(
         &self,
+        address: &str,
         mut node: MaintenanceServiceClient<tonic::transport::Channel>,
         args: &BackupArgs,
         destination: &Destination,
@@ -149,9 +151,9 @@ impl Client {
             Err(status) => {
                 let permanent = [Code::Unauthenticated, Code::PermissionDenied, Code::Unimplemented];
                 return Err(if permanent.contains(&status.code()) {
-                    Failed::Permanent(self.refused(status, Purpose::Read))
+                    Failed::Permanent(self.refused(address, status, Purpose::Read).await)
                 } else {
-                    Failed::Temporary(self.describe(&status))
+                    Failed::Temporary(self.describe(address, &status).await)
                 });
             }
         };
@@ -172,7 +174,7 @@ impl Client {
         loop {
             let chunk = match timeout(receive_timeout, chunks.message()).await {
                 Ok(Ok(chunk)) => chunk,
-                Ok(Err(status)) => return Err(Failed::Temporary(self.describe(&status))),
+                Ok(Err(status)) => return Err(Failed::Temporary(status.message().to_owned())),
                 Err(_) => {
                     return Err(Failed::Temporary(format!(
                         "it sent nothing for {receive_timeout:?}"

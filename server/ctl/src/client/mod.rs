@@ -16,7 +16,8 @@ use proto::raft::{
     DumpStateRequest, DumpStateResponse, GetClusterStatusRequest, GetClusterStatusResponse,
     TakeSnapshotRequest, TakeSnapshotResponse,
 };
-use tokio::time::{Instant, sleep};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -31,6 +32,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Time for nodes to agree on the leader, in case it is just changing.
 const LEADER_CHANGE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Time for a node to close a connection for which it has no room.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The hint for a node that does so.
+const FULL: &str = "; the node closes new connections at once, as it does at the limit of --max-connections (its log says so): \
+                    close idle clients, or ask another node";
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -192,9 +199,10 @@ impl Client {
         let mut request = Request::new(request);
         request.set_timeout(self.timeout);
         let answer = StateServiceClient::new(channel).dump_state(request).await;
-        answer
-            .map(Response::into_inner)
-            .map_err(|status| self.refused(status, Purpose::Read))
+        match answer {
+            Ok(answer) => Ok(answer.into_inner()),
+            Err(status) => Err(self.refused(&self.endpoints[0], status, Purpose::Read).await),
+        }
     }
 
     /// Takes a snapshot on the first node.
@@ -206,9 +214,10 @@ impl Client {
         let mut request = self.authorised(request);
         request.set_timeout(self.timeout);
         let answer = AdminServiceClient::new(channel).take_snapshot(request).await;
-        answer
-            .map(Response::into_inner)
-            .map_err(|status| self.refused(status, Purpose::Snapshot))
+        match answer {
+            Ok(answer) => Ok(answer.into_inner()),
+            Err(status) => Err(self.refused(&self.endpoints[0], status, Purpose::Snapshot).await),
+        }
     }
 
     async fn first(&self) -> Result<Channel, CtlError> {
@@ -258,15 +267,15 @@ impl Client {
             let nothing_happened = outcome(&status) == Some(metadata::NOT_EXECUTED);
             let passes = hint.is_some() || status.metadata().contains_key(metadata::LEADER_ID);
             if !nothing_happened || !(passes || status.code() == Code::Unavailable) {
-                return Err(self.refused(status, purpose));
+                return Err(self.refused(&address, status, purpose).await);
             }
-            refusal = Some(status);
+            refusal = Some((address, status));
             if hint.is_none() || hinted {
                 sleep(RETRY_DELAY).await;
             }
         }
         match refusal {
-            Some(status) => Err(self.refused(status, purpose)),
+            Some((address, status)) => Err(self.refused(&address, status, purpose).await),
             None => Err(CtlError::Unreachable(reasons(errors))),
         }
     }
@@ -277,11 +286,11 @@ impl Client {
             format!("{error}{causes}")
         };
         let endpoint = (self.make_endpoint)(address).map_err(describe_error)?;
-        endpoint
-            .connect_timeout(self.answer_timeout())
-            .connect()
-            .await
-            .map_err(describe_error)
+        match endpoint.connect_timeout(self.answer_timeout()).connect().await {
+            Ok(channel) => Ok(channel),
+            Err(error) if closes_at_once(address).await => Err(describe_error(error) + FULL),
+            Err(error) => Err(describe_error(error)),
+        }
     }
 
     /// Timeout for a single node.
@@ -315,29 +324,39 @@ impl Client {
         let answer = KeyValueServiceClient::new(channel)
             .get_cluster_status(request)
             .await;
-        let answer = answer.map_err(|status| self.describe(&status))?;
+        let answer = match answer {
+            Ok(answer) => answer,
+            Err(status) => return Err(self.describe(address, &status).await),
+        };
         let problems = problems::reported(answer.metadata());
         Ok((answer.into_inner(), problems))
     }
 
     /// The error message of a node, with a hint.
-    fn describe(&self, status: &Status) -> String {
-        format!("{}{}", status.message(), self.hint(status))
+    async fn describe(&self, address: &str, status: &Status) -> String {
+        format!("{}{}", status.message(), self.hint(address, status).await)
     }
 
     /// A hint for connections that break without a response.
-    fn hint(&self, status: &Status) -> &'static str {
-        let breaks = matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Internal);
-        if !self.has_tls && breaks && outcome(status).is_none() {
+    async fn hint(&self, address: &str, status: &Status) -> &'static str {
+        let breaks = matches!(
+            status.code(),
+            Code::Unavailable | Code::Unknown | Code::Internal | Code::Cancelled
+        );
+        if !breaks || outcome(status).is_some() {
+            ""
+        } else if closes_at_once(address).await {
+            FULL
+        } else if !self.has_tls && status.code() != Code::Cancelled {
             "; if the node was started with --tls-cert, name its authority with --tls-ca"
         } else {
             ""
         }
     }
 
-    fn refused(&self, status: Status, purpose: Purpose) -> CtlError {
+    async fn refused(&self, address: &str, status: Status, purpose: Purpose) -> CtlError {
         CtlError::Refused {
-            hint: self.hint(&status),
+            hint: self.hint(address, &status).await,
             status: Box::new(status),
             purpose,
         }
@@ -350,6 +369,17 @@ impl Client {
         }
         request
     }
+}
+
+/// Whether a new connection is closed before anything was said on it. A node with room waits for its client, with or without TLS.
+async fn closes_at_once(address: &str) -> bool {
+    let probe = async {
+        let Ok(stream) = TcpStream::connect(address).await else {
+            return false;
+        };
+        !matches!(stream.peek(&mut [0]).await, Ok(1..))
+    };
+    timeout(PROBE_TIMEOUT, probe).await.unwrap_or(false)
 }
 
 #[cfg(test)]
