@@ -256,6 +256,12 @@ fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
             fs::read_dir(folder.join("data")).unwrap().next().is_some(),
             "{node}"
         );
+        let data = fs::metadata(folder.join("data")).unwrap().permissions();
+        assert_eq!(
+            std::os::unix::fs::PermissionsExt::mode(&data) & 0o077,
+            0,
+            "the data is private"
+        );
         let state = fs::read_to_string(folder.join("state.json")).unwrap();
         let state: NodeSample = serde_json::from_str(&state).unwrap();
         let mut answers = timeline.samples.iter().filter(|sample| sample.log.is_some());

@@ -13,14 +13,21 @@ pub(crate) mod volume;
 pub(crate) use read_only::ReadOnlyDisk;
 pub(crate) use volume::{Volume, os_volume};
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+};
 use std::path::Path;
+
+const PRIVATE_DIRECTORY: u32 = 0o700;
+const PRIVATE_FILE: u32 = 0o600;
+/// The rights of users who neither own a file nor are in its group.
+const OF_OTHERS: u32 = 0o007;
 
 /// Operations on directories, names and locks.
 pub trait Disk: Send + Sync {
-    /// Creates a directory and its parents, durably.
+    /// Creates a directory and its parents, durably, and for their owner alone.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
     /// The names of the files in a directory, sorted.
@@ -60,6 +67,11 @@ pub trait DiskFile: Send + Sync {
 
     /// The length of the file.
     fn len_bytes(&self) -> io::Result<u64>;
+
+    /// Whether the file has lost its last name. Writes and syncs still succeed, but nothing of it outlasts the process.
+    fn is_deleted(&self) -> bool {
+        false
+    }
 
     /// Sets the length of the file, fills it with zeros, and reserves the space if the file system can.
     fn allocate(&self, len_bytes: u64) -> io::Result<()>;
@@ -108,15 +120,22 @@ pub struct OsDisk;
 
 impl Disk for OsDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        if dir.is_dir() {
+        if let Some(found) = fs::metadata(dir).ok().filter(fs::Metadata::is_dir) {
+            // Earlier versions left it open to all. The rights of a group may be the operator's choice. A directory that cannot be
+            // changed is somebody else's.
+            if found.mode() & OF_OTHERS != 0 {
+                let _ = fs::set_permissions(dir, Permissions::from_mode(found.mode() & !OF_OTHERS));
+            }
             return Ok(());
         }
         let parent = match dir.parent() {
             Some(parent) if parent != Path::new("") => parent,
             _ => Path::new("."),
         };
-        self.create_dir_all(parent)?;
-        match fs::create_dir(dir) {
+        if !parent.is_dir() {
+            self.create_dir_all(parent)?;
+        }
+        match DirBuilder::new().mode(PRIVATE_DIRECTORY).create(dir) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _ => {}
         }
@@ -144,6 +163,7 @@ impl Disk for OsDisk {
             .write(true)
             .create(true)
             .truncate(true)
+            .mode(PRIVATE_FILE)
             .open(path)?;
         Ok(Box::new(OsFile(file)))
     }
@@ -227,6 +247,10 @@ impl DiskFile for OsFile {
 
     fn len_bytes(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.0.metadata().is_ok_and(|found| found.nlink() == 0)
     }
 
     #[cfg(target_os = "linux")]

@@ -255,6 +255,10 @@ impl DiskFile for FaultyFile {
         self.open.file.len_bytes()
     }
 
+    fn is_deleted(&self) -> bool {
+        self.open.file.is_deleted()
+    }
+
     fn allocate(&self, len_bytes: u64) -> io::Result<()> {
         let _power = self.shared.powered();
         let (file, mut unsynced) = (&*self.open.file, self.open.unsynced());

@@ -95,6 +95,16 @@ pub enum WalError {
         /// The system's error.
         source: io::Error,
     },
+    /// The segment that is being written has been deleted. Nothing is acknowledged after that.
+    #[error(
+        "{} was deleted while the node was running, so nothing more can be stored; start the node with an empty data directory and \
+         --join, or restore a backup if no majority is left",
+        path.display()
+    )]
+    Deleted {
+        /// The segment.
+        path: PathBuf,
+    },
     /// An earlier write or sync failed; the log refuses requests until it is opened again.
     #[error("the log stopped after an earlier failure; open it again to continue")]
     Poisoned,

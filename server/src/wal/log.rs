@@ -460,6 +460,9 @@ impl Wal {
             }
             synced.map_err(|source| WalError::io("sync the log", path, source))?;
         }
+        if file.is_deleted() {
+            return Err(WalError::Deleted { path: path.clone() });
+        }
         self.stats.synced(bytes.len() as u64, before.elapsed());
         if bytes.len() as u64 >= self.options.large_frame_bytes() {
             // Only a restart reads the log, and the next frame can reuse this memory.

@@ -358,6 +358,31 @@ async fn the_process_ends_with_its_standard_input() {
     read(port, 0..5).await;
 }
 
+#[tokio::test]
+async fn the_data_is_private_and_nothing_is_acknowledged_once_it_is_deleted() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let dir = tempdir().unwrap();
+    let data = dir.path().join("data");
+    let mut node = Node::start("node1", &data, "--port 0 --single-node");
+    let port = node.port().await;
+    write(port, 0..1).await;
+    let log = fs::read_dir(data.join("wal"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let segments = Vec::from_iter(log.filter(|path| path.extension().is_some_and(|end| end == "seg")));
+    for path in [&data, &data.join("wal"), &segments[0]] {
+        assert_eq!(
+            fs::metadata(path).unwrap().permissions().mode() & 0o077,
+            0,
+            "{path:?}"
+        );
+    }
+    // The node may be preparing its next segment.
+    eventually("the removal", async || fs::remove_dir_all(&data)).await;
+    client(port).put(timed(calls::put("k", "v"))).await.unwrap_err();
+    assert_eq!(node.exit().await.code(), Some(5), "{}", node.log());
+}
+
 async fn write(port: u16, numbers: std::ops::Range<u32>) {
     for number in numbers {
         let (key, value) = (format!("key {number}"), format!("value {number} of many"));

@@ -4,6 +4,7 @@ use std::error::Error as _;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -214,7 +215,9 @@ fn write_part(path: &Path, part: &FilePart, latest: Option<(String, File)>) -> i
     let mut file = match latest {
         Some((name, file)) if name == part.path => file,
         _ => {
-            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            // The data of a node is as private here as on its host.
+            let create = |folder| fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+            path.parent().map_or(Ok(()), create)?;
             File::create(path)?
         }
     };

@@ -80,6 +80,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
         return keep_owner(from, to);
     }
     fs::create_dir(to)?;
+    fs::set_permissions(to, fs::metadata(from)?.permissions())?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         copy_all(&entry.path(), &to.join(entry.file_name()))?;

@@ -16,7 +16,7 @@ use super::{Step, addresses, programs};
 use crate::store::{Settings, full_path};
 use crate::target::{
     Addressing, BoxFuture, ClusterState, Installed, LocalError, Log, Plan, StartOrder, Started, Startup,
-    aliases_of, has_plain_characters, other_user,
+    aliases_of, create_private_folder, has_plain_characters, other_user,
 };
 
 /// The mode of a file that begins with `#!`.
@@ -256,12 +256,9 @@ impl Startup for Launcher {
             let path = path.clone();
             |source| LocalError::Folder { path, source }
         };
-        for directory in [folder]
-            .into_iter()
-            .chain((!self.file.node.creates_data).then_some(data))
-        {
-            fs::create_dir_all(directory).map_err(failed(directory))?;
-        }
+        // What a store creates itself may be open to all, so the directory around it is not.
+        create_private_folder(if self.file.node.creates_data { folder } else { data })?;
+        fs::create_dir_all(folder).map_err(failed(folder))?;
         for (path, text) in files(&values, node) {
             write_file(&path, &text).map_err(failed(&path))?;
         }

@@ -38,7 +38,7 @@ pub use local::{
     Plan, Ports, Program, StartOrder, Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all,
     subnet,
 };
-pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
+pub(crate) use local::{aliases_of, create_private_folder, has_plain_characters, other_user, plain_here};
 #[doc(hidden)]
 pub use locks::{Acquisition, LockClient, LockError, LockOptions};
 #[doc(hidden)]

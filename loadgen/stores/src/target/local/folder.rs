@@ -5,6 +5,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
@@ -94,6 +95,16 @@ pub(super) fn remove_abandoned(within: &Path) {
 /// Creates a directory and its parents.
 pub(super) fn create_folder(path: &Path) -> Result<(), LocalError> {
     fs::create_dir_all(path).map_err(|source| LocalError::Folder {
+        path: path.to_owned(),
+        source,
+    })
+}
+
+/// Creates a directory for the data of a node, which only its owner may enter. Its parents stay open, for a node of another user.
+pub(crate) fn create_private_folder(path: &Path) -> Result<(), LocalError> {
+    path.parent().map_or(Ok(()), create_folder)?;
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.map_err(|source| LocalError::Folder {
         path: path.to_owned(),
         source,
     })

@@ -38,6 +38,7 @@ pub use supervisor::stop_all;
 
 pub use error::LocalError;
 pub use folder::TemporaryFolder;
+pub(crate) use folder::create_private_folder;
 pub use hosts::place::node_name;
 pub use hosts::process::Exit;
 pub use installed::Installed;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use hosts::place::node_name;
 
-use super::folder::create_folder;
+use super::folder::create_private_folder;
 use super::{LocalError, Log};
 
 /// The layout of a cluster to start.
@@ -41,9 +41,9 @@ impl Plan {
     pub fn prepare(&self, node: usize, files: Vec<(PathBuf, String)>) -> Result<(), LocalError> {
         let node_spec = &self.seats[node];
         if files.is_empty() {
-            create_folder(&self.folder.join(&node_spec.name))?;
+            create_private_folder(&self.folder.join(&node_spec.name))?;
         } else {
-            create_folder(&node_spec.data)?;
+            create_private_folder(&node_spec.data)?;
         }
         for (path, text) in files {
             fs::write(&path, text).map_err(|source| LocalError::Folder { path, source })?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use hosts::proc::process_tree;
 
 use super::error::StartFailure;
-use super::folder::create_folder;
+use super::folder::create_private_folder;
 use super::supervisor::{Start, Supervisor};
 use super::{
     Attempts, BoxFuture, Installed, Launch, LocalError, Plan, StartOrder, Started, StartingNodes, Startup,
@@ -40,7 +40,7 @@ impl Starting<'_> {
             }
             plan.prepare(node, launch.files(plan, node))?;
             if !launch.creates_data_folder() {
-                create_folder(&node_spec.data)?;
+                create_private_folder(&node_spec.data)?;
             }
         }
         self.order().apply(&mut self).await?;
