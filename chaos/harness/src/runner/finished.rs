@@ -12,7 +12,7 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
 use crate::panics;
-use crate::verdict::folder::{Unfinished, write_record, write_timeline};
+use crate::verdict::folder::{Unfinished, or_warn, write_record, write_timeline};
 use crate::verdict::{self, CheckOptions, Company, Exploration, Judgement, RunRecord};
 
 /// A run that has its verdict.
@@ -45,16 +45,13 @@ impl Finished {
             folder: folder.name(),
             ..record::Run::default()
         };
-        let (Judgement { verdict, anomalies }, record) = match ended {
+        let (judgement, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
                 record.nodes = manifest.nodes.iter().map(|node| node.id.clone()).collect();
                 record.is_external = manifest.is_external();
                 record.had_company = had_company;
-                let timeline =
-                    results
-                        .timeline
-                        .insert(write_record(run.scenario, folder, &mut manifest, &mut record)?);
+                let written = write_record(run.scenario, folder, &mut manifest, &mut record);
                 let judged = panics::catch(|| {
                     let judgement = verdict::judge(run.scenario, &mut record, &CheckOptions::default());
                     company = Company::of(run.scenario, &mut record, &judgement.verdict);
@@ -69,7 +66,10 @@ impl Finished {
                     }
                     .judgement()
                 });
-                costs = write_measurements(run, &mut record, timeline, &judgement);
+                if let Some(timeline) = unless_found(run, &judgement, written)? {
+                    costs =
+                        write_measurements(run, &mut record, results.timeline.insert(timeline), &judgement);
+                }
                 (judgement, Some(record))
             }
             Err(failure) => {
@@ -83,7 +83,9 @@ impl Finished {
                 (unfinished.judgement(), None)
             }
         };
-        folder.write_verdict_with(&verdict, &anomalies)?;
+        let written = folder.write_verdict_with(&judgement.verdict, &judgement.anomalies);
+        unless_found(run, &judgement, written)?;
+        let Judgement { verdict, anomalies } = judgement;
         let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
         let exploration = record.as_ref().map(explore).unwrap_or_default();
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
@@ -104,10 +106,8 @@ impl Finished {
             report: None,
         };
         // A failure to write the report does not change the verdict.
-        if finished.verdict().outcome >= Outcome::Liveness
-            && let Err(error) = write_timed_logs(folder)
-        {
-            tracing::warn!("cannot add times to the logs: {}", with_causes(&error));
+        if finished.verdict().outcome >= Outcome::Liveness {
+            or_warn(write_timed_logs(folder));
         }
         let page = with_evidence(finished.judged(), folder).page(&detail);
         match folder.write_file(REPORT_FILE, page.as_bytes()) {
@@ -134,6 +134,23 @@ impl Finished {
     pub(crate) fn judged(&self) -> JudgedRun<'_> {
         let judged = JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone());
         reports::internal::with_costs(judged, self.costs.clone())
+    }
+}
+
+/// Fails if a part of the record could not be written, unless that would hide a finding. A full disk may explain why nodes on it have
+/// failed, but not an anomaly in a history, nor anything that an external cluster did.
+fn unless_found<T>(
+    run: &Run<'_>,
+    judgement: &Judgement,
+    written: Result<T, RecordError>,
+) -> Result<Option<T>, RecordError> {
+    let is_independent = run.is_external() || judgement.anomalies.iter().any(|anomaly| !anomaly.allowed);
+    match written {
+        Err(error) if is_independent && judgement.verdict.outcome >= Outcome::Liveness => {
+            tracing::error!("the record is incomplete: {}", with_causes(&error));
+            Ok(None)
+        }
+        written => written.map(Some),
     }
 }
 

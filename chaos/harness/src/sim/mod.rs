@@ -50,6 +50,7 @@ use crate::scenario::{AtEachNode, Demands, Reads, Refusal, Scenario, admit};
 use crate::symptom::Symptom;
 use crate::syntax::Within;
 use crate::testbed::{Engine, FailedNode, run_now};
+use crate::verdict::folder::or_warn;
 use crate::verdict::node_reads::{NodeReads, Unread};
 use crate::verdict::{CheckOptions, Exploration, LoadPeriod, RunRecord, judge};
 
@@ -201,17 +202,15 @@ pub(crate) fn simulate_and_record(
     let simulation = &run.testbed.simulation;
     for node in 0..simulation.node_count() {
         let data = folder.node_dir(&simulation.name(node)).join("data");
-        simulation
-            .copy_disk(node, &data)
-            .map_err(|source| RecordError::Io {
-                what: "write",
-                path: data,
-                source,
-            })?;
+        or_warn(
+            simulation
+                .copy_disk(node, &data)
+                .map_err(record::io_error("write", &data)),
+        );
     }
     let (record, _) = run.finish();
     if let Some(messages) = &record.messages {
-        folder.write_messages(messages)?;
+        or_warn(folder.write_messages(messages));
     }
     let mut history = folder.history_writer()?;
     for event in &record.events {

@@ -241,3 +241,16 @@ fn a_listed_removal_replaces_a_member_even_while_it_is_down() {
         assert!(run.coverage.members_changed > 0, "{faults}");
     }
 }
+
+#[test]
+fn files_that_only_help_debugging_may_fail() {
+    let root = tempfile::tempdir().unwrap();
+    let folder = RunFolder::create(root.path()).unwrap();
+    // Not even root can write below a file, or over a directory.
+    std::fs::write(folder.file("nodes"), "").unwrap();
+    std::fs::create_dir(folder.file(record::MESSAGES_FILE)).unwrap();
+    let scenario = scenario(POWER_LOSS);
+    let stops = StopConditions::of(&scenario.demands, false);
+    let record = simulate_and_record(&scenario, 1, stops, &folder, watch::channel(false).1).unwrap();
+    assert!(!record.events.is_empty());
+}

@@ -50,6 +50,7 @@ use crate::monitor::Monitor;
 use crate::scenario::{AtEachNode, Reads, Scenario};
 use crate::store::{Guarantees, Settings, has_terms};
 use crate::testbed::{Abort, Processes, Service, Stall, StallMonitor, Testbed, wait_for_interrupt};
+use crate::verdict::folder::or_warn;
 use crate::verdict::{RunRecord, invariants};
 use crate::workloads;
 
@@ -249,11 +250,11 @@ impl Driver<'_> {
         record.halt = self.online.finish();
         record.samples = match &record.halt {
             None => self.monitor.samples(),
-            Some(_) if is_undecided => self.preserve_nodes(testbed).await?,
+            Some(_) if is_undecided => self.preserve_nodes(testbed).await,
             Some(halt) => {
                 let (at, what) = (halt.seen, halt.sentence.clone());
                 on_event(RunEvent::Violation { at, what });
-                self.preserve_nodes(testbed).await?
+                self.preserve_nodes(testbed).await
             }
         };
         record.requests = self.monitor.log().requests().all();
@@ -332,21 +333,25 @@ impl Driver<'_> {
     /// A paused node no longer answers. So `state.json` contains its last answer, which is at most one polling
     /// interval older than the data next to it, unless the node had stopped answering earlier. Its `time`
     /// says when the answer came.
-    async fn preserve_nodes(&self, testbed: &mut Processes) -> Result<Vec<NodeSample>, Failure> {
+    async fn preserve_nodes(&self, testbed: &mut Processes) -> Vec<NodeSample> {
         if let Err(error) = testbed.pause_all().await {
             testbed.errors().add_tool_error(&error, "");
         }
         // A late answer may still have arrived. `state.json` and the timeline must agree.
         let samples = self.monitor.samples();
+        if self.run.scenario.is_drill() {
+            // The data of its nodes is not ours.
+            return samples;
+        }
         for node in self.service.names() {
             let is_answer = |sample: &&NodeSample| sample.node == node && sample.is_answer();
             if let Some(last) = samples.iter().rfind(is_answer) {
                 let text = serde_json::to_vec_pretty(last).expect("JSON has room for every sample");
                 let file = format!("{}/{node}/state.json", super::NODES);
-                self.run.folder.write_file(&file, &text)?;
+                or_warn(self.run.folder.write_file(&file, &text));
             }
         }
-        Ok(samples)
+        samples
     }
 }
 

@@ -48,6 +48,12 @@ pub fn verdict_of_folder(path: &Path) -> Result<Verdict, String> {
         .map_err(|error| record::with_causes(&error))
 }
 
+/// For a file that only helps debugging. No verdict depends on it, so its error must not replace a finding.
+pub(crate) fn or_warn<T>(written: Result<T, impl std::error::Error>) -> Option<T> {
+    let warn = |error| tracing::warn!("{}; the verdict does not need it", record::with_causes(&error));
+    written.map_err(warn).ok()
+}
+
 /// `facts.json`. It has either `unfinished` or `observed`.
 #[derive(Serialize, Deserialize)]
 struct Facts<R> {

@@ -459,7 +459,7 @@ impl Trials<'_> {
             };
             if let Some(failure) = self.try_state(&data, &state).await? {
                 state.is_loss = failure.is_loss();
-                let directory = Some(self.keep(*index, &state).await?);
+                let directory = crate::verdict::folder::or_warn(self.keep(*index, &state).await);
                 // One failure of a first start is enough, so that those with acknowledged writes get their turn.
                 tries_first_start &= !state.origin.is_first_start;
                 self.result.failures.push(FailedState { directory, ..failure });
