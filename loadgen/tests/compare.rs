@@ -64,6 +64,7 @@ pub(crate) fn write_run(root: &Path, name: &str, slower: f64, value_size: u64) -
         }],
         configuration: json!({"load": {"workload": {"keys": 1000, "value_size": value_size}}}),
         partial: false,
+        ending: None,
     };
     folder.write_manifest(&manifest).unwrap();
     folder.write_load(&load).unwrap();

@@ -32,7 +32,7 @@ fn stream(load: &Load) -> String {
     for (number, interval) in load.intervals.iter().enumerate() {
         text += &ndjson::line(interval, number as u64, Measure::Response);
     }
-    text + &ndjson::end(load)
+    text + &ndjson::end(load, &reports::record::Ending::of_validity(load))
 }
 
 #[test]

@@ -216,7 +216,12 @@ fn export_writes_every_format() {
     let totals = export("csv", &[]);
     assert!(totals.contains("\nput,timeout_client,response,3,"), "{totals}");
     assert_eq!(export("csv-intervals", &[]).lines().count(), 3);
-    assert!(export("bmf", &[]).contains("by-hand/get/response/p90"));
+    fails(
+        here.path(),
+        &["export", "one", "-f", "bmf"],
+        5,
+        &["cannot say that a run has failed"],
+    );
     let page = export("prometheus", &[]);
     assert!(
         page.contains("outcome=\"timeout_client\"") && page.contains("run=\"by-hand\""),
@@ -226,7 +231,10 @@ fn export_writes_every_format() {
     assert_eq!(document["load"], serde_json::json!(records::load()));
     assert_eq!(document["manifest"]["name"], "by-hand");
     let log = IntervalLog::read(export("hlog", &[]).as_bytes()).unwrap();
-    assert_eq!(log, IntervalLog::open(&folder.file(LATENCY_FILE)).unwrap());
+    assert_eq!(
+        log.entries,
+        IntervalLog::open(&folder.file(LATENCY_FILE)).unwrap().entries
+    );
 }
 
 #[test]

@@ -134,7 +134,7 @@ impl From<String> for Line {
 }
 
 /// For [`ColorMode::paint`], which has only the text: prefixes of lines, and their colours.
-const PREFIXES: [(&str, &str); 21] = [
+const PREFIXES: [(&str, &str); 23] = [
     ("PASS", GOOD),
     ("ALLOWED ANOMALY", ALLOWED),
     ("VALID", GOOD),
@@ -142,6 +142,8 @@ const PREFIXES: [(&str, &str); 21] = [
     ("LIVENESS VIOLATION", BAD),
     ("IMPOSSIBLE VALUES", BAD),
     ("FAILURES", BAD),
+    ("ABORTED", BAD),
+    ("THRESHOLD FAILED", BAD),
     ("INCONCLUSIVE", UNSURE),
     ("ERROR", UNSURE),
     ("OVERLOADED", UNSURE),

@@ -228,15 +228,6 @@ fn every_format_writes_the_run_or_says_what_is_missing() {
         let run = FinishedRun::read(folder.clone(), *format, &Selection::default()).unwrap();
         let mut text = Vec::new();
         let written = format.write(&run, &mut text);
-        match format.name() {
-            // This run has neither checks nor thresholds.
-            "junit" => assert!(
-                written
-                    .unwrap_err()
-                    .to_string()
-                    .contains("neither checks nor thresholds")
-            ),
-            name => assert!(written.is_ok() && !text.is_empty(), "{name}"),
-        }
+        assert!(written.is_ok() && !text.is_empty(), "{format:?}");
     }
 }

@@ -124,7 +124,7 @@ fn shards_pass_together_with_the_situations_of_all() {
         "{text}"
     );
     assert_eq!(printed(here, "show latest", 0), text);
-    assert!(read(here, "junit.xml").contains(r#"tests="5" skipped="0" failures="0" errors="0""#));
+    assert!(read(here, "junit.xml").contains(r#"tests="5" failures="0" errors="0""#));
     assert!(read(here, "summary.md").contains("| shards | 2 of 2 counted |"));
 
     shard(&here.join("all/b"), 1, 2, |hunt| {

@@ -10,6 +10,7 @@ mod captions;
 mod cli;
 mod commands;
 mod common;
+mod endings;
 mod first_screen;
 mod formats;
 mod hunts;

@@ -36,6 +36,7 @@ fn manifest() -> Manifest {
         }],
         configuration: serde_json::json!({"cluster": {"nodes": 3}}),
         partial: false,
+        ending: None,
     }
 }
 

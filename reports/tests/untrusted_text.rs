@@ -101,7 +101,8 @@ fn find_injection(text: &str, format: &str) -> Option<String> {
     });
     // Nothing within the block with a command is markup, and a comment ends with its line.
     let is_quoted = |line: &&str| {
-        (format == "markdown" && line.starts_with("    ")) || (format == "hlog" && line.starts_with('#'))
+        (format == "markdown" && line.starts_with("    "))
+            || (["hlog", "hgrm"].contains(&format) && line.starts_with('#'))
     };
     let markup: Vec<&str> = text.split('\n').filter(|line| !is_quoted(line)).collect();
     let markup = markup.join("\n");

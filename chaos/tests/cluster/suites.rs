@@ -65,10 +65,7 @@ fn a_folder_of_scenarios_is_a_suite_with_a_table_and_result_files() {
         assert!(folder.file("report.html").is_file());
     }
     let results = fs::read_to_string(&junit).unwrap();
-    assert!(
-        results.contains("tests=\"2\" skipped=\"0\" failures=\"0\""),
-        "{results}"
-    );
+    assert!(results.contains("tests=\"2\" failures=\"0\""), "{results}");
     let page = fs::read_to_string(&page).unwrap();
     assert!(
         page.starts_with("from before\n") && page.contains("| first | 1/1 |"),

@@ -209,14 +209,12 @@ async fn measure(
     data.load.thresholds = threshold::results(&args.output.threshold, &data);
     reports::cli::mark_latest_in_default_root(folder.path());
     let mut recorded = record(folder, data, plan.history);
-    let code = finish_run(&args.output, &mut recorded)?;
-    match lost {
-        None => Ok(code),
-        Some(lost) => Err(CommandError::environment(format!(
-            "{lost}; the other agents were stopped, and {} is a partial record",
-            recorded.folder.path().display()
-        ))),
-    }
+    recorded.failure = lost.map(|lost| {
+        let folder = recorded.folder.path().display();
+        format!("{lost}; the other agents were stopped, and {folder} is a partial record")
+    });
+    recorded.conclude(&args.output);
+    Ok(finish_run(&args.output, &mut recorded))
 }
 
 /// Runs the plan, and returns when its clock was started. With `hosts`, their agents are started first, and become the plan's agents.
@@ -271,6 +269,7 @@ fn record(folder: RunFolder, data: RunData, with_history: bool) -> Recorded {
     drawn.for_each(|event| operations.event(event));
     Recorded {
         has_left_keys: false,
+        failure: None,
         folder,
         data,
         operations: operations.finish(),

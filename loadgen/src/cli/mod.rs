@@ -39,22 +39,19 @@ use std::process::ExitCode;
 
 use clap::CommandFactory;
 use edges::say;
+use record::Ending;
 use reports::with_causes;
 
 use args::{Cli, Command};
 pub use hosts::process::{ExecArgs, GroupArgs, exec as node_exec, group as node_group};
 pub use node_command::{EchoArgs, echo as node_echo};
 
-/// The store returned values that were never written.
-const CORRUPTION: u8 = 1;
+const CORRUPTION: u8 = Ending::CORRUPTION;
 const USAGE: u8 = 2;
 const ENVIRONMENT: u8 = 5;
-/// `--overflow abort` or a threshold ended the run.
-const ABORTED: u8 = 97;
-/// `--fail-on` names the verdict of the run, or no operation has succeeded.
-const INVALID: u8 = 98;
-/// A threshold failed.
-const THRESHOLD: u8 = 99;
+const ABORTED: u8 = Ending::ABORTED;
+const INVALID: u8 = Ending::INVALID;
+const THRESHOLD: u8 = Ending::THRESHOLD;
 const INTERRUPTED: u8 = 130;
 
 /// Runs the command line and returns its exit code.

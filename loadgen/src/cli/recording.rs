@@ -56,6 +56,7 @@ pub(super) fn manifest(
         nodes,
         configuration,
         partial: true,
+        ending: None,
     }
 }
 

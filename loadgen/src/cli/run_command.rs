@@ -4,14 +4,15 @@ use std::fs;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
+use edges::secrets::mask_known;
 use engine::clock::{RunClock, nanos};
 use engine::run::{self, LoadConfig, LoadError, Progress};
 use engine::run_data::RunData;
 use engine::writer::Outputs;
+use record::{Circumstances, Stop};
 use reports::detail::{Detail, Operations};
 use reports::record::{
-    LoadVerdict, LoopKind, Machine, Measure, REPORT_FILE, RunFolder, ThresholdResult, drawn_seed,
-    unix_time_ms,
+    Ending, EndingKind, LoopKind, Machine, Measure, REPORT_FILE, RunFolder, drawn_seed, unix_time_ms,
 };
 use tokio::sync::oneshot;
 
@@ -23,10 +24,7 @@ use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, nodes, outputs, write_documents};
 use super::tally::Tally;
 use super::write_errors::WriteErrors;
-use super::{
-    ABORTED, CORRUPTION, CommandError, ENVIRONMENT, INTERRUPTED, INVALID, THRESHOLD, USAGE, cleanup_command,
-    session, summary,
-};
+use super::{CommandError, ENVIRONMENT, INTERRUPTED, INVALID, USAGE, cleanup_command, session, summary};
 use crate::export::ndjson;
 use crate::preflight::Work;
 use crate::sampling::{Sampler, bottleneck_of};
@@ -48,7 +46,7 @@ pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
             edges::say!("the load runs until Ctrl-C or SIGTERM");
         }
         let mut recorded = measure(args, config, now_ms, stop).await?;
-        finish_run(&args.output, &mut recorded)
+        Ok(finish_run(&args.output, &mut recorded))
     })
 }
 
@@ -180,6 +178,44 @@ pub(super) struct Recorded {
     pub(super) write_errors: WriteErrors,
     /// Whether keys are left in spite of `--cleanup`. The error has been reported.
     pub(super) has_left_keys: bool,
+    /// The failure of the environment that has stopped the load.
+    pub(super) failure: Option<String>,
+}
+
+impl Recorded {
+    /// Decides how the run has ended, and records that.
+    pub(super) fn conclude(&mut self, output: &OutputArgs) {
+        let data = &mut self.data;
+        let stop = (self.failure.clone().map(Stop::Failed))
+            .or_else(|| data.aborted.clone().map(Stop::Aborted))
+            .or(data.stopped.then_some(Stop::Interrupted));
+        let named = FailOn::of(&data.load.verdict);
+        let ending = |write_errors: &WriteErrors| {
+            let incomplete = write_errors
+                .summary()
+                .map(|why| format!("The record is incomplete: {why}"));
+            let left = self
+                .has_left_keys
+                .then(|| "The cleanup has left keys.".to_owned());
+            let circumstances = Circumstances {
+                stop: stop.clone(),
+                fails_on_verdict: named.is_some_and(|named| output.fail_on.contains(&named)),
+                is_strict: output.strict,
+                trouble: incomplete.or(left),
+            };
+            Some(Ending::of_load(&data.load, &circumstances))
+        };
+        if let Some(manifest) = &mut data.manifest {
+            manifest.ending = ending(&self.write_errors);
+            if self
+                .write_errors
+                .ok_or_note(self.folder.write_manifest(manifest))
+                .is_none()
+            {
+                manifest.ending = ending(&self.write_errors);
+            }
+        }
+    }
 }
 
 /// Starts the cluster if necessary, measures, records, and stops the cluster.
@@ -216,12 +252,13 @@ pub(super) async fn measure(
             has_left_keys = true;
         }
     }
-    let recorded = Recorded {
+    let mut recorded = Recorded {
         has_left_keys,
         ..recorded?
     };
     // A failure to stop the cluster must not lose the results either.
     recorded.write_errors.ok_or_note(closed);
+    recorded.conclude(&args.output);
     Ok(recorded)
 }
 
@@ -251,7 +288,15 @@ async fn record(
     if args.output.stream {
         edges::streams::print(ndjson::start(&manifest));
     }
-    let (data, sampler) = load(args, config, session, outputs, &monitor, stop).await?;
+    let loaded = load(args, config, session, outputs, &monitor, stop).await;
+    let (data, sampler) = loaded.inspect_err(|error| {
+        let kind = match error.code {
+            INTERRUPTED => EndingKind::Interrupted,
+            _ => EndingKind::Error,
+        };
+        manifest.ending = Some(Ending::new(kind, mask_known(&error.text), error.code));
+        write_errors.ok_or_note(folder.write_manifest(&manifest));
+    })?;
     manifest.duration = data.last_operation_end;
     manifest.partial = data.stopped || args.load.until_stopped && data.aborted.is_some();
     manifest.nodes = nodes(&session.client);
@@ -264,15 +309,13 @@ async fn record(
         resources.bottleneck = bottleneck;
     }
     write_documents(&folder, &data, &write_errors);
-    if args.output.stream {
-        edges::streams::print(ndjson::end(&data.load));
-    }
     Ok(Recorded {
         folder,
         data,
         operations: operations.try_recv().ok(),
         write_errors,
         has_left_keys: false,
+        failure: None,
     })
 }
 
@@ -359,22 +402,27 @@ async fn sampler(args: &RunArgs, session: &Session, clock: RunClock) -> Option<S
 
 /// Writes the report, prints the summary and returns the exit code. Findings decide the code even if parts of the
 /// record could not be written.
-pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result<u8, CommandError> {
-    let Recorded {
-        folder,
-        data,
-        operations,
-        write_errors,
-        has_left_keys,
-    } = recorded;
-    let run = data.record(folder);
-    let page: Option<PathBuf> = if output.no_report {
-        None
-    } else {
+pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> u8 {
+    let mut page: Option<PathBuf> = None;
+    if !output.no_report {
+        let Recorded { folder, data, .. } = &*recorded;
         let closed = data.load.kind == LoopKind::Closed;
-        let detail = Detail::of(&data.latencies, closed, operations.take());
-        write_errors.ok_or_note(folder.write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes()))
-    };
+        let run = data.record(folder);
+        let detail = Detail::of(&recorded.data.latencies, closed, recorded.operations.take());
+        let written = recorded
+            .folder
+            .write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes());
+        page = recorded.write_errors.ok_or_note(written);
+        if page.is_none() {
+            recorded.conclude(output);
+        }
+    }
+    let Recorded { folder, data, .. } = &*recorded;
+    let run = data.record(folder);
+    let ending = run.ending();
+    if output.stream {
+        edges::streams::print(ndjson::end(&data.load, &ending));
+    }
     let finished = summary::RunSummary {
         run: &run,
         data,
@@ -386,51 +434,20 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
     } else if !output.stream {
         edges::streams::print_coloured(summary::text(&finished, output.verbose, output.color));
     }
-    let failed = |result: &ThresholdResult| result.verdict.counts_as_failure(output.strict);
-    let findings = Findings {
-        integrity_errors: data.load.integrity_errors,
-        aborted: data.aborted.is_some(),
-        stopped: data.stopped,
-        verdict: &data.load.verdict,
-        threshold_failed: data.load.thresholds.iter().any(failed),
-    };
-    let code = Tally::of(&data.load).exit_code("the run", exit_code(&findings, &output.fail_on));
-    match (code, write_errors.result(folder.path())) {
-        (0, Ok(())) if *has_left_keys => Ok(ENVIRONMENT),
-        (code, Ok(())) => Ok(code),
-        (0, Err(error)) => Err(error),
-        (code, Err(error)) => {
-            edges::say!("error: {error}");
-            Ok(code)
-        }
+    let no_success = Tally::of(&data.load).failure("the run");
+    let no_success = no_success.filter(|_| ending.exit_code == Some(INVALID));
+    let incomplete = recorded.write_errors.result(folder.path()).err();
+    for error in [
+        no_success,
+        incomplete.map(|error| error.text),
+        recorded.failure.clone(),
+    ]
+    .into_iter()
+    .flatten()
+    {
+        edges::say!("error: {error}");
     }
-}
-
-struct Findings<'a> {
-    integrity_errors: u64,
-    aborted: bool,
-    stopped: bool,
-    verdict: &'a LoadVerdict,
-    threshold_failed: bool,
-}
-
-fn exit_code(findings: &Findings<'_>, fail_on: &[FailOn]) -> u8 {
-    let named = FailOn::of(findings.verdict);
-    if findings.integrity_errors > 0 {
-        // Corruption counts, however short the run was.
-        CORRUPTION
-    } else if findings.aborted {
-        ABORTED
-    } else if findings.stopped {
-        INTERRUPTED
-    } else if named.is_some_and(|named| fail_on.contains(&named)) {
-        // Thresholds mean nothing if the run is not valid.
-        INVALID
-    } else if findings.threshold_failed {
-        THRESHOLD
-    } else {
-        0
-    }
+    ending.exit_code.unwrap_or(ENVIRONMENT)
 }
 
 pub(super) fn load_error(error: LoadError) -> CommandError {
@@ -484,33 +501,5 @@ mod tests {
                 "{text}"
             );
         }
-    }
-
-    #[test]
-    fn the_worst_finding_decides_the_exit_code() {
-        let bound = LoadVerdict::GeneratorBound("late".into());
-        let thin = LoadVerdict::TooThin("few".into());
-        let gate = [FailOn::GeneratorBound];
-        let code = |integrity_errors, aborted, stopped, verdict, threshold_failed, fail_on: &[FailOn]| {
-            let findings = Findings {
-                integrity_errors,
-                aborted,
-                stopped,
-                verdict,
-                threshold_failed,
-            };
-            exit_code(&findings, fail_on)
-        };
-        assert_eq!(code(0, false, false, &LoadVerdict::Valid, false, &gate), 0);
-        let overloaded = LoadVerdict::Overloaded("slow".into());
-        assert_eq!(code(0, false, false, &overloaded, false, &gate), 0);
-        assert_eq!(code(0, false, false, &thin, false, &gate), 0);
-        assert_eq!(code(0, false, false, &thin, false, &[FailOn::TooThin]), 98);
-        assert_eq!(code(0, false, false, &bound, false, &[]), 0);
-        assert_eq!(code(0, false, false, &bound, true, &gate), 98);
-        assert_eq!(code(0, false, false, &LoadVerdict::Valid, true, &gate), 99);
-        assert_eq!(code(0, false, true, &bound, true, &gate), 130);
-        assert_eq!(code(0, true, true, &bound, true, &gate), 97);
-        assert_eq!(code(1, true, true, &bound, true, &gate), 1);
     }
 }

@@ -43,7 +43,6 @@ fn remarks(data: &RunData) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(corruption(&data.load));
     lines.extend(long_write_gap(&data.load));
-    lines.extend(ended_early(data));
     lines.extend(waited(data.queued).map(|waited| format!("  {waited}")));
     lines.extend(data.load.thresholds.iter().map(threshold));
     lines.extend(data.resources.as_ref().and_then(bottleneck));
@@ -69,7 +68,6 @@ pub(super) fn details(run: &Run, data: Option<&RunData>) -> Vec<String> {
         let warmup = count(warmup, "operation");
         lines.push(format!("  warm-up: {warmup}, not included above"));
     }
-    lines.extend(data.and_then(ended_early));
     lines.extend(load.thresholds.iter().map(threshold));
     lines
 }
@@ -94,11 +92,6 @@ fn failover(load: &Load, folder: &Path) -> Option<String> {
     Some(format!(
         "  {sign}, as in a failover; loadgen does not look for lost writes: {history}`chaos drill` counts them\n"
     ))
-}
-
-fn ended_early(data: &RunData) -> Option<String> {
-    let why = data.aborted.as_ref()?;
-    Some(format!("  ended early: {why}"))
 }
 
 fn corruption(load: &Load) -> Option<String> {
@@ -327,7 +320,6 @@ mod tests {
             ..Load::default()
         });
         data.queued = 7;
-        data.aborted = Some("a threshold failed".into());
         data.resources = Some(Resources {
             bottleneck: Some(Bottleneck {
                 kind: BottleneckKind::Disk,
@@ -337,7 +329,6 @@ mod tests {
         });
         let expected = [
             "  longest write gap: 2.30 s",
-            "  ended early: a threshold failed",
             "  7 arrivals waited because --max-in-flight was reached",
             "  threshold response:p99<20ms: FAIL: p99 of response was 30 ms",
             "  bottleneck: disk: an fsync takes 0.9 ms of the 1.2 ms of a write",

@@ -4,7 +4,7 @@
 //! `type` and the `schema` version of the record, whose types it uses. Readers must ignore unknown types and fields.
 
 use reports::record::{
-    Counts, Interval, Load, LoadVerdict, Manifest, Measure, Nanos, RunKind, SCHEMA_VERSION,
+    Counts, Ending, Interval, Load, LoadVerdict, Manifest, Measure, Nanos, RunKind, SCHEMA_VERSION,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -52,6 +52,8 @@ pub enum Line<'a> {
         integrity_errors: u64,
         /// Whether these numbers can be trusted.
         verdict: &'a LoadVerdict,
+        /// How the run ended.
+        ending: &'a Ending,
     },
 }
 
@@ -77,7 +79,7 @@ pub fn line(interval: &Interval, number: u64, measure: Measure) -> String {
 }
 
 /// The last line of a stream, including the line feed.
-pub fn end(load: &Load) -> String {
+pub fn end(load: &Load, ending: &Ending) -> String {
     text(&Line::End {
         schema: SCHEMA_VERSION,
         planned: load.planned,
@@ -85,6 +87,7 @@ pub fn end(load: &Load) -> String {
         longest_write_gap: load.longest_write_gap,
         integrity_errors: load.integrity_errors,
         verdict: &load.verdict,
+        ending,
     })
 }
 

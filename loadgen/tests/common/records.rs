@@ -177,6 +177,7 @@ pub fn manifest(name: &str) -> Manifest {
         }],
         configuration: json!({"target": "whitewater"}),
         partial: false,
+        ending: None,
     }
 }
 

@@ -63,13 +63,9 @@ impl ExportArgs {
                 "the histogram log was truncated in line {line}; the part before it is used"
             ));
         }
-        // Most formats have no place for the verdict.
+        // Whoever only plots the numbers would not see it in the file.
         if let Some(doubt) = view::doubt(&run.run) {
-            note(&format!(
-                "{}: {}",
-                doubt.word.to_lowercase(),
-                doubt.reason.lines().next().unwrap_or_default()
-            ));
+            note(&doubt.to_string());
         }
         for caveat in self.format.caveats(&run) {
             note(&caveat);

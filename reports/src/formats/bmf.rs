@@ -3,7 +3,7 @@
 //!
 //! Only Bencher's two built-in measures are used, with its units: `latency` in nanoseconds and `throughput` in operations
 //! per second. Percentiles that the sample is too small for are omitted. Bounds are the recorded 95 % confidence
-//! interval, if there is one.
+//! interval, if there is one. The format has only numbers, so a run that has failed is refused.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -30,8 +30,12 @@ impl Format for Bmf {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        let name = finished.run.name();
+        let (name, ending) = (finished.run.name(), finished.run.ending());
         let mut benchmarks = benchmarks(name, finished.load()?);
+        if ending.has_failed() {
+            let format = self.name();
+            return Err(FormatError::Failed { format, ending });
+        }
         benchmarks.extend(run_statistics(name, &finished.run));
         Ok(out.write_all(text(&benchmarks).as_bytes())?)
     }

@@ -24,7 +24,7 @@ impl Format for Csv {
     }
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(out.write_all(totals(run.load()?).as_bytes())?)
+        write_with_ending(&totals(run.load()?), run, out)
     }
 }
 
@@ -41,8 +41,17 @@ impl Format for CsvIntervals {
     }
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(out.write_all(intervals(&run.load()?.intervals).as_bytes())?)
+        write_with_ending(&intervals(&run.load()?.intervals), run, out)
     }
+}
+
+/// Adds the ending to each row of a table, so that it survives filtering, and joining with the rows of other runs.
+fn write_with_ending(table: &str, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
+    let ending = run.run.ending();
+    let code = ending.exit_code.map(|code| code.to_string()).unwrap_or_default();
+    let mut rows = table.lines();
+    writeln!(out, "{},ending,exit_code", rows.next().unwrap_or_default())?;
+    Ok(rows.try_for_each(|row| writeln!(out, "{row},{},{code}", ending.kind.name()))?)
 }
 
 /// One row per interval: its time, outcomes of operations that ended in it, and latency of those planned in it.

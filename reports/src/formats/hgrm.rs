@@ -40,7 +40,8 @@ impl Format for Hgrm {
             .total(run.tag.as_deref())
             .ok_or_else(|| run.missing("the main latency series has no interval in this run or range"))?;
         let text = render(&histogram, TICKS_PER_HALF_DISTANCE, NANOSECONDS_AS_MILLISECONDS);
-        Ok(out.write_all(text.as_bytes())?)
+        let comment = run.ending_comment().map(|comment| format!("#{comment}\n"));
+        Ok(out.write_all((text + &comment.unwrap_or_default()).as_bytes())?)
     }
 }
 
@@ -202,7 +203,7 @@ pub fn read(text: &str) -> Result<Distribution, HgrmError> {
             read_footer(footer, &mut distribution)
                 .ok_or_else(|| invalid("is not a footer with two numbers"))?;
             footers += 1;
-        } else if !line.trim().is_empty() {
+        } else if !line.trim().is_empty() && !line.starts_with("# ") {
             let row = read_row(line).ok_or_else(|| invalid("is not a row of three or four numbers"))?;
             let ordered = distribution.rows.last().is_none_or(|before| {
                 before.percentile <= row.percentile && before.total_count <= row.total_count

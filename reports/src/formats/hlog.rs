@@ -21,6 +21,8 @@ impl Format for Hlog {
     }
 
     fn write(&self, run: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(run.histograms()?.write(out)?)
+        run.histograms()?.write(&mut *out)?;
+        let comment = run.ending_comment();
+        Ok(comment.map_or(Ok(()), |comment| writeln!(out, "#{comment}"))?)
     }
 }

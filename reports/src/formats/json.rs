@@ -25,6 +25,7 @@ impl Format for Json {
         let mut document = json!({
             // Lossy, because JSON strings are Unicode, but file names may not be.
             "folder": finished.folder.origin().to_string_lossy(),
+            "ending": run.ending(),
             "manifest": run.manifest,
             "load": run.load,
             "resources": run.resources,

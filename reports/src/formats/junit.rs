@@ -1,17 +1,15 @@
-//! Checks and thresholds of a run as test results, in JUnit's XML format.
-//!
-//! Every check or threshold is a test case. A violated one is a *failure*, an undecided one is *skipped*. So is one that
-//! found an allowed anomaly: JUnit has no other result that neither fails a job nor is green.
+//! A run as test results, in JUnit's XML format. The first test case is the run itself; each check and each threshold is another.
 
 use std::io::Write;
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use record::{Anomaly, CheckName, CheckStatus, Run, Suite, ThresholdVerdict, format};
+use quick_junit::{Report, TestCase, TestSuite};
+use record::{Anomaly, CheckName, CheckStatus, Ending, EndingKind, Outcome, Run, Suite, ThresholdVerdict};
 
-use super::suite::{NotWritten, junit, xml};
+use super::junit_xml::{NotWritten, case, xml};
+use super::suite::junit;
 use super::{FinishedRun, Format, FormatError};
-use crate::view::{ALLOWED_ANOMALY, ExplainCommand};
+use crate::view::ExplainCommand;
 
 /// JUnit's XML format.
 pub(super) struct Junit;
@@ -22,17 +20,13 @@ impl Format for Junit {
     }
 
     fn about(&self) -> &'static str {
-        "Checks and thresholds as test cases in JUnit's XML, for GitLab, Jenkins and GitHub Actions"
+        "The run, its checks and its thresholds as test cases in JUnit's XML, for GitLab, Jenkins and GitHub Actions"
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let run = &finished.run;
-        let cases = cases(run, &finished.judged().anomalies);
-        if cases.is_empty() {
-            return Err(finished.missing("the run has neither checks nor thresholds"));
-        }
         let mut suite = TestSuite::new(run.name());
-        suite.add_test_cases(cases);
+        suite.add_test_cases(cases(run, &finished.judged().anomalies));
         let mut report = Report::new(run.name());
         if let Some(manifest) = &run.manifest {
             let duration = Duration::from_nanos(manifest.duration);
@@ -55,14 +49,18 @@ fn write(text: Result<String, NotWritten>, out: &mut dyn Write) -> Result<(), Fo
 }
 
 fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
+    let ending = run.ending();
+    let mut whole = case(run.name(), "run", &ending, &ending.reason);
+    if let Some(code) = ending.exit_code {
+        whole.set_system_out(format!("{ending}\nexit code {code}"));
+    }
     let checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
     let checks = checks.map(|check| {
-        let status = match check.status {
-            CheckStatus::Pass => TestCaseStatus::success(),
-            CheckStatus::Violation | CheckStatus::Liveness => failure(),
-            CheckStatus::Inconclusive | CheckStatus::Skipped | CheckStatus::NotPromised => {
-                TestCaseStatus::skipped()
-            }
+        let outcome = match check.status {
+            CheckStatus::Pass | CheckStatus::NotPromised => Outcome::Pass,
+            CheckStatus::Violation => Outcome::Violation,
+            CheckStatus::Liveness => Outcome::Liveness,
+            CheckStatus::Inconclusive | CheckStatus::Skipped => Outcome::Inconclusive,
         };
         let anomaly = anomalies
             .iter()
@@ -70,54 +68,26 @@ fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
         // These details have the headline and the proof.
         let anomaly = anomaly.filter(|_| !CheckName::is_of_locks(&check.name));
         let detail = anomaly.map_or_else(|| check.detail.clone(), description);
-        let detail = match check.status {
-            CheckStatus::NotPromised => format!("{}: {detail}", ALLOWED_ANOMALY.to_uppercase()),
-            _ => detail,
-        };
-        let word = format::check_status(check.status);
+        let ending = Ending::of_outcome(outcome, check.status == CheckStatus::NotPromised, &detail);
+        let help = ExplainCommand::of_check(check).map(|command| format!("\nhelp: {command}"));
         case(
-            run,
+            run.name(),
             &check.name,
-            described(status, word, &detail, ExplainCommand::of_check(check)),
+            &ending,
+            &(detail + &help.unwrap_or_default()),
         )
     });
     let thresholds = run.load.iter().flat_map(|load| &load.thresholds);
     let thresholds = thresholds.map(|threshold| {
-        let (status, word) = match threshold.verdict {
-            ThresholdVerdict::Pass => (TestCaseStatus::success(), "pass"),
-            ThresholdVerdict::Fail => (failure(), "fail"),
-            ThresholdVerdict::Inconclusive => (TestCaseStatus::skipped(), "inconclusive"),
+        let (kind, exit_code) = match threshold.verdict {
+            ThresholdVerdict::Pass => (EndingKind::Pass, 0),
+            ThresholdVerdict::Inconclusive => (EndingKind::Inconclusive, 0),
+            ThresholdVerdict::Fail => (EndingKind::ThresholdFailed, Ending::THRESHOLD),
         };
-        case(
-            run,
-            &threshold.expression,
-            described(status, word, &threshold.reason, None),
-        )
+        let ending = Ending::new(kind, &threshold.reason, exit_code);
+        case(run.name(), &threshold.expression, &ending, &threshold.reason)
     });
-    checks.chain(thresholds).collect()
-}
-
-fn case(run: &Run, name: &str, status: TestCaseStatus) -> TestCase {
-    let mut case = TestCase::new(name, status);
-    case.set_classname(run.name());
-    case
-}
-
-/// The status with its texts, unless it is a success.
-fn described(
-    mut status: TestCaseStatus,
-    word: &str,
-    detail: &str,
-    help: Option<ExplainCommand>,
-) -> TestCaseStatus {
-    if !matches!(status, TestCaseStatus::Success { .. }) {
-        let help = help.map(|command| format!("\nhelp: {command}"));
-        status.set_message(detail);
-        status.set_type(word);
-        // GitLab only shows the text of the element.
-        status.set_description(format!("{detail}{}", help.unwrap_or_default()));
-    }
-    status
+    std::iter::once(whole).chain(checks).chain(thresholds).collect()
 }
 
 /// The headline of an anomaly. That of transactions names no count and no key, so its proof follows.
@@ -126,8 +96,4 @@ fn description(anomaly: &Anomaly) -> String {
         Some(proof) => format!("{}: {}", anomaly.headline(), proof.sentence()),
         None => anomaly.headline(),
     }
-}
-
-fn failure() -> TestCaseStatus {
-    TestCaseStatus::non_success(NonSuccessKind::Failure)
 }

@@ -4,6 +4,9 @@
 //! [`FORMATS`], and add a row to the table in `docs/formats.md`. `reports export` and `loadgen export` then accept it and list it
 //! in their help. `examples/own_format.rs` is a complete example.
 //!
+//! Every format says how the run ended, from [`Run::ending`]. One that has no place for that refuses a run that has failed.
+//! `tests/endings.rs` tries each format with each ending.
+//!
 //! The output depends only on the record, not on a clock or the network. Text from a record goes through
 //! [`printable`](crate::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
 
@@ -15,6 +18,7 @@ mod hlog;
 pub(crate) mod hunt;
 mod json;
 mod junit;
+mod junit_xml;
 mod markdown;
 mod page;
 pub mod prometheus;
@@ -30,7 +34,7 @@ use std::io::{self, Write};
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
 use record::hlog::IntervalLog;
-use record::{LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
+use record::{Ending, LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 
 use crate::view::JudgedRun;
 
@@ -93,7 +97,7 @@ pub struct FinishedRun {
     pub folder: RunFolder,
     /// The run's documents.
     pub run: Run,
-    /// The run's histograms by interval and tag; only loaded for formats that use them.
+    /// The run's histograms by interval and tag; only loaded for formats that use them, and if the run has any.
     pub histograms: Option<IntervalLog>,
     /// The selected tag, if any.
     pub tag: Option<String>,
@@ -112,7 +116,11 @@ impl FinishedRun {
         selection: &Selection,
     ) -> Result<FinishedRun, FormatError> {
         let histograms = if format.has_histograms() {
-            Some(selection.read(&folder)?)
+            match selection.read(&folder) {
+                // A run without a load still has an ending.
+                Err(SelectionError::Absent(_)) if !selection.is_made() => None,
+                read => Some(read?),
+            }
         } else {
             None
         };
@@ -141,8 +149,15 @@ impl FinishedRun {
 
     /// The run's histograms.
     pub fn histograms(&self) -> Result<&IntervalLog, FormatError> {
-        let missing = || self.missing("histograms were not loaded");
+        let missing = || SelectionError::Absent(self.folder.origin().display().to_string()).into();
         self.histograms.as_ref().ok_or_else(missing)
+    }
+
+    /// The ending as a comment, for formats that have no other place for it; `None` if nothing speaks against the run.
+    fn ending_comment(&self) -> Option<String> {
+        let ending = self.run.ending();
+        let code = ending.exit_code.map(|code| format!(" (exit code {code})"));
+        (!ending.is_good()).then(|| crate::printable(&format!(" {ending}{}", code.unwrap_or_default())))
     }
 
     fn missing(&self, why: &str) -> FormatError {
@@ -157,6 +172,17 @@ pub enum FormatError {
     /// The record lacks data that the format needs.
     #[error("{0}")]
     Missing(String),
+    /// The format cannot say that the run has failed.
+    #[error(
+        "`{format}` cannot say that a run has failed, and would show its numbers as a result. This one ended with {ending}\n\
+         `--format json`, `csv` and `prometheus` have the numbers together with the ending"
+    )]
+    Failed {
+        /// The name of the format.
+        format: &'static str,
+        /// How the run ended.
+        ending: Ending,
+    },
     /// The selection matches nothing.
     #[error(transparent)]
     Selection(#[from] SelectionError),

@@ -74,7 +74,11 @@ pub fn write(run: &Run, history: Option<HistoryReader>, out: impl Write) -> Resu
     if let Some(history) = history {
         trace.clients(history)?;
     }
-    writeln!(trace.out, "\n]}}")?;
+    writeln!(
+        trace.out,
+        "\n],\"otherData\":{}}}",
+        json!({ "ending": run.ending() })
+    )?;
     Ok(trace.out.flush()?)
 }
 

@@ -241,6 +241,10 @@ fn meaning_of_load(verdict: &str) -> Option<&'static str> {
         "failures" => {
             "Clients did not get everything that they asked for. Find out why before you use the latencies below."
         }
+        "aborted" => {
+            "The numbers below cover only the part before that, so they may look better than the store is."
+        }
+        "threshold-failed" => "The store has missed a limit that was set for this run.",
         "impossible-values" => "An application would have read wrong data from this store.",
         _ => return None,
     })

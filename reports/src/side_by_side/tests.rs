@@ -31,6 +31,7 @@ fn manifest(kind: RunKind, store: &str, settings: &[&str]) -> Manifest {
         nodes: Vec::new(),
         configuration: json!({ "cluster": { "target": store, "store": { "name": store, "settings": settings } }, "workload": { "fresh_keys": "100%" } }),
         partial: false,
+        ending: None,
     }
 }
 

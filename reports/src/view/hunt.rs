@@ -3,23 +3,38 @@
 use std::path::Path;
 
 use record::{
-    CellRow, Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState, format,
+    CellRow, Ending, Find, Hunt, HuntEnd, HuntRun, MergedShard, NotShrunk, Outcome, Reproduction, ShardState,
+    format,
 };
 
 use super::ExplainCommand;
 use super::headline::Headline;
 
+fn is_unfinished(hunt: &Hunt) -> bool {
+    hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness && !hunt.is_merged()
+}
+
+pub(crate) fn ending(hunt: &Hunt) -> Ending {
+    let outcome = if is_unfinished(hunt) {
+        hunt.outcome.max(Outcome::Interrupted)
+    } else {
+        hunt.outcome
+    };
+    Ending::of_outcome(outcome, !hunt.finds.is_empty(), &hunt.reason)
+}
+
 /// The verdict with the first line of its reason, and the further lines.
 pub(crate) fn headline(hunt: &Hunt) -> (Headline, Vec<&str>) {
     let mut lines = hunt.reason.lines();
     let first = lines.next().unwrap_or_default();
-    let mut headline = Headline::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first);
-    if hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness && !hunt.is_merged() {
-        headline = Headline {
+    let headline = if is_unfinished(hunt) {
+        Headline {
             word: "Unfinished",
-            ..Headline::of_outcome(Outcome::Interrupted, false, first)
-        };
-    }
+            ..Ending::of_outcome(Outcome::Interrupted, false, first).into()
+        }
+    } else {
+        Ending::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first).into()
+    };
     (headline, lines.collect())
 }
 
@@ -133,11 +148,11 @@ pub(crate) fn explain(hunt: &Hunt) -> Option<ExplainCommand> {
 }
 
 pub(crate) fn of_find(find: &Find) -> Headline {
-    Headline::of_outcome(find.standing(), true, &find.reason)
+    Headline::from(Ending::of_outcome(find.standing(), true, &find.reason))
 }
 
 pub(crate) fn of_run(run: &HuntRun) -> Headline {
-    Headline::of_outcome(run.outcome, run.allowed_anomaly, &run.reason)
+    Headline::from(Ending::of_outcome(run.outcome, run.allowed_anomaly, &run.reason))
 }
 
 /// `linearizable, in the episode frozen`.

@@ -30,7 +30,7 @@ pub(crate) use findings::{
     proof_rows,
 };
 pub use findings::{JudgedRun, with_evidence, with_periods};
-pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
+pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.

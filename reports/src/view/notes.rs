@@ -1,7 +1,8 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
 use record::{
-    Check, CheckName, CheckStatus, LoadVerdict, LoopKind, Manifest, NodeInfo, Outcome, Run, RunKind, format,
+    Check, CheckName, CheckStatus, Ending, LoadVerdict, LoopKind, Manifest, NodeInfo, Outcome, Run, RunKind,
+    format,
 };
 
 use super::{conflicting_leaders, effective, missed_reads, missed_reads_text, stores_nothing};
@@ -110,9 +111,8 @@ fn load_notes(run: &Run) -> Vec<String> {
             format::plural(load.integrity_errors, "read")
         ));
     }
-    let partial = run.manifest.as_ref().is_some_and(|m| m.partial);
     // The load's own verdict is a note if something else is the headline.
-    if run.verdict.is_some() || partial || load.integrity_errors > 0 {
+    if run.verdict.is_some() || !matches!(run.ending().exit_code, Some(0 | Ending::INVALID)) {
         match &load.verdict {
             LoadVerdict::Valid => {}
             LoadVerdict::Overloaded(why) => notes.push(format!("The store was overloaded: {why}")),

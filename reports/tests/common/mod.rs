@@ -119,6 +119,7 @@ pub(crate) fn manifest(seconds: u64) -> Manifest {
         }],
         configuration: serde_json::Value::Null,
         partial: false,
+        ending: None,
     }
 }
 

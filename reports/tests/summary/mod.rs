@@ -162,6 +162,7 @@ fn infinite_and_uncertain_percentiles_are_marked() {
 #[test]
 fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
     let mut run = load();
+    run.manifest.as_mut().unwrap().kind = reports::record::RunKind::Load;
     assert!(summary(&run).starts_with("VALID") && summary(&run).contains("kept to its schedule"));
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Overloaded("many waited".into());

@@ -30,5 +30,6 @@ pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolde
         nodes: Vec::new(),
         configuration,
         partial: true,
+        ending: None,
     }
 }

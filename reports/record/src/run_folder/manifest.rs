@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Ending;
 use crate::Nanos;
 
 /// Command, machine and configuration of a run.
@@ -38,6 +39,9 @@ pub struct Manifest {
     pub configuration: serde_json::Value,
     /// Whether the run was interrupted, so that its record is incomplete.
     pub partial: bool,
+    /// How a run of `loadgen` ended. For `chaos`, the verdict says that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ending: Option<Ending>,
 }
 
 impl Manifest {

@@ -3,6 +3,7 @@
 mod anomalies;
 mod answers;
 mod digest;
+mod ending;
 mod error;
 mod event_line;
 mod folder;
@@ -29,6 +30,7 @@ mod threshold;
 mod transactions;
 
 pub use digest::{HistoryDigest, history_digest};
+pub use ending::{Circumstances, Ending, EndingKind, Stop};
 pub use error::{RecordError, io_error};
 pub use folder::{
     DEFAULT_RUNS_ROOT, HISTORY_FILE, LATENCY_FILE, LOAD_FILE, MANIFEST_FILE, OBSERVATIONS_FILE, REPORT_FILE,

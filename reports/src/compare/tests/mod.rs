@@ -290,6 +290,7 @@ fn run() -> Run {
             }],
             configuration: json!({"load": {"workload": {"keys": 1000, "value_size": 256}, "seed": 7, "duration": "10s"}}),
             partial: false,
+            ending: None,
         }),
         load: Some(Load {
             kind: LoopKind::Poisson,

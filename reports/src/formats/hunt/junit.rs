@@ -6,11 +6,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use record::{Find, Hunt, MergedShard, Outcome, ShardState, SituationCount, format};
+use quick_junit::{Report, TestCase, TestSuite};
+use record::{Ending, Find, Hunt, MergedShard, Outcome, ShardState, SituationCount, format};
 
-use crate::formats::suite::{NotWritten, xml};
-use crate::view::{Headline, Tone, hunt as view};
+use crate::formats::junit_xml::{NotWritten, case, xml};
+use crate::view::hunt as view;
 
 /// The hunt in `folder`.
 pub(crate) fn junit(hunt: &Hunt, folder: &Path) -> Result<String, NotWritten> {
@@ -40,20 +40,11 @@ pub(crate) fn junit(hunt: &Hunt, folder: &Path) -> Result<String, NotWritten> {
 fn verdict(hunt: &Hunt) -> TestCase {
     let help = view::explain(hunt).map(|command| format!("\nhelp: {command}"));
     let help = help.unwrap_or_default();
-    let status = match &hunt.error {
-        Some(error) => non_success(
-            Outcome::Error,
-            "error",
-            error.lines().next().unwrap_or_default(),
-            &format!("{error}{help}"),
-        ),
-        None => status(
-            hunt.outcome,
-            &view::headline(hunt).0,
-            &format!("{}{help}", hunt.reason),
-        ),
+    let ending = match &hunt.error {
+        Some(error) => Ending::of_outcome(Outcome::Error, false, error),
+        None => view::ending(hunt),
     };
-    let mut case = case("hunt", "verdict", status);
+    let mut case = case("hunt", "verdict", &ending, &format!("{}{help}", ending.reason));
     case.set_time(Duration::from_nanos(hunt.duration));
     case.set_system_out(format!("runs: {}", view::outcomes(hunt)));
     case
@@ -63,16 +54,16 @@ fn find(find: &Find, folder: &Path) -> TestCase {
     let mut lines = vec![find.reason.clone(), format!("seen {}", view::frequency(find))];
     let facts = view::facts(find, folder).into_iter();
     lines.extend(facts.map(|(label, text)| format!("{label}: {text}")));
-    let status = status(find.standing(), &view::of_find(find), &lines.join("\n"));
-    case("hunt.finds", &view::title(find), status)
+    let ending = Ending::of_outcome(find.standing(), true, &find.reason);
+    case("hunt.finds", &view::title(find), &ending, &lines.join("\n"))
 }
 
 /// A shard with a problem is an error, and not skipped: a CI server would show the hunt as green.
 fn shard(one: &MergedShard) -> TestCase {
-    let (state, problem) = (view::shard_state(one.state), view::shard_problem(one));
-    let status = match one.state {
-        ShardState::Finished => TestCaseStatus::success(),
-        _ => non_success(one.outcome.max(Outcome::Error), state, &problem, &problem),
+    let problem = view::shard_problem(one);
+    let outcome = match one.state {
+        ShardState::Finished => Outcome::Pass,
+        _ => one.outcome.max(Outcome::Error),
     };
     let name = match (one.shard, one.state) {
         (None, _) | (_, ShardState::Duplicate | ShardState::Mismatched) => {
@@ -80,45 +71,26 @@ fn shard(one: &MergedShard) -> TestCase {
         }
         (Some(shard), _) => format!("shard {shard}"),
     };
-    let mut case = case("hunt.shards", &name, status);
+    let mut case = case(
+        "hunt.shards",
+        &name,
+        &Ending::of_outcome(outcome, false, &problem),
+        &problem,
+    );
     case.set_time(Duration::from_nanos(one.duration));
     case
 }
 
 fn situation(one: &SituationCount) -> TestCase {
     let text = format!("never reached: {}", one.about);
-    let status = match one.count {
-        0 => non_success(Outcome::Inconclusive, "inconclusive", &text, &text),
-        _ => TestCaseStatus::success(),
+    let outcome = match one.count {
+        0 => Outcome::Inconclusive,
+        _ => Outcome::Pass,
     };
-    case("hunt.situations", &one.name, status)
-}
-
-fn case(class: &str, name: &str, status: TestCaseStatus) -> TestCase {
-    let mut case = TestCase::new(name, status);
-    case.set_classname(class);
-    case
-}
-
-fn status(outcome: Outcome, headline: &Headline, description: &str) -> TestCaseStatus {
-    let message = match headline.tone {
-        Tone::Good => return TestCaseStatus::success(),
-        Tone::Allowed => format!("{}: {}", headline.word.to_uppercase(), headline.reason),
-        _ => headline.reason.clone(),
-    };
-    non_success(outcome, &headline.word.to_lowercase(), &message, description)
-}
-
-fn non_success(outcome: Outcome, kind: &str, message: &str, description: &str) -> TestCaseStatus {
-    let mut status = match outcome {
-        Outcome::Violation | Outcome::Liveness => TestCaseStatus::non_success(NonSuccessKind::Failure),
-        Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
-        Outcome::Pass | Outcome::Inconclusive | Outcome::Interrupted => TestCaseStatus::skipped(),
-    };
-    // GitLab only shows the description.
-    status
-        .set_type(kind)
-        .set_message(message)
-        .set_description(description);
-    status
+    case(
+        "hunt.situations",
+        &one.name,
+        &Ending::of_outcome(outcome, false, &text),
+        &text,
+    )
 }

@@ -14,12 +14,11 @@ use hdrhistogram::Histogram;
 use record::hlog::IntervalLog;
 use record::statistic::{self, Output, Point};
 use record::statistics::QUANTILE_SCALE;
-use record::{Counts, Load, Nanos, Tag, ThresholdUnit};
+use record::{AnomalyKind, CheckName, CheckStatus, Counts, Ending, Load, Nanos, Tag, ThresholdUnit};
 
 pub use labels::{LabelError, Labels, RESERVED};
 
 use super::{FinishedRun, Format, FormatError};
-use crate::view::{Tone, load_headline};
 
 /// Prometheus text format.
 pub(super) struct Prometheus;
@@ -39,9 +38,13 @@ impl Format for Prometheus {
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let labels = Labels::new([("run", finished.run.name())]).expect("`run` is valid and not reserved");
-        let series = Series::of(finished.histograms()?);
-        let mut page = Page::new(&labels);
-        page.load(finished.load()?, &series);
+        let series = finished.histograms.as_ref().map(Series::of).unwrap_or_default();
+        let (mut page, ending) = (Page::new(&labels), finished.run.ending());
+        page.ending(&ending, lost_writes(finished));
+        match &finished.run.load {
+            Some(load) => page.load(load, &series, ending.has_failed()),
+            None => page.valid(ending.is_good()),
+        }
         for (statistic, value) in statistic::of_run(Output::Prometheus, &finished.run) {
             let (unit, value) = match statistic.unit {
                 ThresholdUnit::Nanoseconds => ("_seconds", value / 1e9),
@@ -52,6 +55,16 @@ impl Format for Prometheus {
         }
         Ok(out.write_all(page.text().as_bytes())?)
     }
+}
+
+/// The number of acknowledged writes that were lost, if a check has counted them.
+fn lost_writes(finished: &FinishedRun) -> Option<u64> {
+    let anomalies = finished.judged().anomalies;
+    let lost = anomalies.iter().find(|one| one.kind == AnomalyKind::LostWrites);
+    let mut checks = finished.run.verdict.iter().flat_map(|verdict| &verdict.checks);
+    let has_none =
+        checks.any(|check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass);
+    lost.map(|lost| lost.count).or(has_none.then_some(0))
 }
 
 /// Upper bounds of the buckets: 50 µs to 1 min, three per decade.
@@ -116,7 +129,7 @@ impl Series {
 /// The metrics of a load, finished or running. `labels` are added to every sample; `histograms` may be empty.
 pub fn render(load: &Load, labels: &Labels, histograms: &[Series]) -> String {
     let mut page = Page::new(labels);
-    page.load(load, histograms);
+    page.load(load, histograms, false);
     page.text()
 }
 
@@ -141,9 +154,36 @@ impl<'a> Page<'a> {
         self.text
     }
 
-    fn load(&mut self, load: &Load, histograms: &[Series]) {
+    fn ending(&mut self, ending: &Ending, lost_writes: Option<u64>) {
+        self.family(
+            "whitewater_ending",
+            "gauge",
+            "1 for the way in which the run ended.",
+        );
+        self.count("whitewater_ending", &[("ending", ending.kind.name())], 1);
+        if let Some(code) = ending.exit_code {
+            self.single(
+                "whitewater_exit_code",
+                "gauge",
+                "Exit code of the run.",
+                code.into(),
+            );
+        }
+        if let Some(lost) = lost_writes {
+            let help = "Acknowledged writes that the final reads lack.";
+            self.single("whitewater_lost_writes", "gauge", help, lost as f64);
+        }
+    }
+
+    fn valid(&mut self, is_valid: bool) {
+        let help = "1 if nothing speaks against these numbers, else 0.";
+        self.single("whitewater_valid", "gauge", help, u8::from(is_valid).into());
+    }
+
+    fn load(&mut self, load: &Load, histograms: &[Series], has_failed: bool) {
         operations(load, self);
         generator(load, self);
+        self.valid(!has_failed && Ending::of_validity(load).is_good());
         endpoints(load, self);
         percentiles(load, self);
         buckets(histograms, self);
@@ -273,9 +313,6 @@ fn generator(load: &Load, page: &mut Page<'_>) {
             seconds(length),
         );
     }
-    let valid = f64::from(u8::from(load_headline(load).tone == Tone::Good));
-    let help = "1 if nothing speaks against these numbers, else 0.";
-    page.single("whitewater_valid", "gauge", help, valid);
 }
 
 fn endpoints(load: &Load, page: &mut Page<'_>) {

@@ -1,21 +1,16 @@
 //! Results of a suite in JUnit's XML format, which GitLab, Jenkins and GitHub Actions read.
 //!
 //! Every run is a test case. Its name is the scenario and run number, not the seed, so that collectors can match it
-//! across suites. A violation is a *failure*, a problem of the environment an *error*, and an inconclusive run is
-//! *skipped*. So is a run with an allowed anomaly: JUnit has no other result that neither fails a job nor is green.
+//! across suites. Runs that were planned and did not take place are one more case.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
-use record::{Outcome, Suite, SuiteRun, format};
+use quick_junit::{Report, TestCase, TestSuite};
+use record::{Ending, Outcome, Suite, SuiteRun, format};
 
-use super::{explain, reason, word};
-
-/// The XML could not be written.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot write the results as XML")]
-pub struct NotWritten(#[from] SerializeError);
+use super::{explain, reason};
+use crate::formats::junit_xml::{self, NotWritten, xml};
 
 /// All runs of a suite.
 pub fn junit(suite: &Suite) -> Result<String, NotWritten> {
@@ -39,12 +34,18 @@ pub fn junit_with_stores(suite: &Suite, stores: &BTreeMap<String, String>) -> Re
         cases.add_test_cases(runs().map(case));
         report.add_test_suite(cases);
     }
+    let missing = suite.planned.saturating_sub(suite.runs.len() as u64);
+    if missing > 0 {
+        let reason = format!(
+            "{} missing: the suite ended early",
+            format::plural(missing, "run")
+        );
+        let ending = Ending::of_outcome(Outcome::Interrupted, false, &reason);
+        let mut cases = TestSuite::new(suite.name.as_str());
+        cases.add_test_case(junit_xml::case(&suite.name, "missing runs", &ending, &reason));
+        report.add_test_suite(cases);
+    }
     xml(&report)
-}
-
-/// The library lets some characters through that XML does not allow, and a CI server then drops all results.
-pub(in crate::formats) fn xml(report: &Report) -> Result<String, NotWritten> {
-    Ok(edges::text::printable_lines(&report.to_string()?))
 }
 
 fn time<'a>(runs: impl Iterator<Item = &'a SuiteRun>) -> Duration {
@@ -52,8 +53,9 @@ fn time<'a>(runs: impl Iterator<Item = &'a SuiteRun>) -> Duration {
 }
 
 fn case(run: &SuiteRun) -> TestCase {
-    let mut case = TestCase::new(format!("run {}", run.number), status(run));
-    case.set_classname(run.scenario.as_str());
+    let ending = Ending::of_outcome(run.outcome, run.is_allowed_anomaly(), &reason(run));
+    let name = format!("run {}", run.number);
+    let mut case = junit_xml::case(&run.scenario, &name, &ending, &description(run));
     case.set_time(Duration::from_nanos(run.took));
     case.set_system_out(format!(
         "seed {}\nfolder {}\nrerun: {}",
@@ -64,25 +66,7 @@ fn case(run: &SuiteRun) -> TestCase {
     case
 }
 
-fn status(run: &SuiteRun) -> TestCaseStatus {
-    let mut status = match run.outcome {
-        Outcome::Pass if run.is_allowed_anomaly() => TestCaseStatus::skipped(),
-        Outcome::Pass => return TestCaseStatus::success(),
-        Outcome::Violation | Outcome::Liveness => TestCaseStatus::non_success(NonSuccessKind::Failure),
-        Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
-        Outcome::Inconclusive | Outcome::Interrupted => TestCaseStatus::skipped(),
-    };
-    let (message, kind) = if run.is_allowed_anomaly() {
-        (
-            format!("{}: {}", word(run).to_uppercase(), reason(run)),
-            word(run),
-        )
-    } else {
-        (reason(run), run.outcome.name().to_owned())
-    };
-    status.set_message(message);
-    status.set_type(kind);
-    // GitLab only shows the text of the element.
+fn description(run: &SuiteRun) -> String {
     let findings = run
         .findings
         .iter()
@@ -94,6 +78,5 @@ fn status(run: &SuiteRun) -> TestCaseStatus {
         .chain(findings)
         .chain(help)
         .collect();
-    status.set_description(lines.join("\n"));
-    status
+    lines.join("\n")
 }

@@ -6,10 +6,10 @@ mod junit;
 mod markdown;
 mod table;
 
+pub use super::junit_xml::NotWritten;
+pub use junit::junit;
 #[doc(hidden)]
 pub use junit::junit_with_stores;
-pub(super) use junit::xml;
-pub use junit::{NotWritten, junit};
 pub use markdown::{SUMMARY_BYTES_MAX, markdown, markdown_within};
 pub(super) use markdown::{escaped, explain_item, one_line};
 pub use table::{COLUMNS_MAX, faults, table};

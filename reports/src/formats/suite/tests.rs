@@ -167,10 +167,13 @@ fn markdown_has_each_statement_about_a_run_once() {
 fn junit_separates_violations_from_environment_errors() {
     let text = junit(&suite()).unwrap();
     let report = Report::deserialize_from_str(&text).unwrap();
+    let skipped: usize = report.test_suites.iter().map(|suite| suite.skipped).sum();
     assert_eq!(
-        (report.tests, report.failures, report.errors, report.skipped),
-        (10, 2, 1, 1)
+        (report.tests, report.failures, report.errors, skipped),
+        (11, 2, 1, 2)
     );
+    let last = report.test_suites.last().unwrap();
+    assert_eq!(last.test_cases[0].name.as_str(), "missing runs");
     let lost = &report.test_suites[0].test_cases[6];
     assert_eq!(lost.name.as_str(), "run 7");
     let TestCaseStatus::NonSuccess {

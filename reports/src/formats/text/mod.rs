@@ -425,7 +425,7 @@ fn fault_line(number: usize, fault: &FaultWindow, cost: Option<&record::cost::Fa
 
 /// Summary of a run as JSON. `schema` is [`SUMMARY_VERSION`]; times are in nanoseconds.
 pub fn summary_json(run: &Run) -> Value {
-    let headline = view::headline(run);
+    let ending = run.ending();
     let manifest = run.manifest.as_ref();
     let resources = run.resources.as_ref();
     let mut document = json!({
@@ -437,10 +437,11 @@ pub fn summary_json(run: &Run) -> Value {
         "command": manifest.map(|m| &m.command),
         "commit": manifest.and_then(|m| m.commit.as_ref()),
         "duration": manifest.map(|m| m.duration).filter(|duration| *duration > 0),
-        "headline": headline.word,
-        "reason": headline.reason,
+        "ending": ending.kind,
+        "headline": ending.kind.word(),
+        "reason": ending.reason,
         "outcome": run.verdict.as_ref().map(|v| v.outcome),
-        "exit_code": run.verdict.as_ref().map(|v| v.outcome.exit_code()),
+        "exit_code": ending.exit_code,
         "notes": view::notes(run),
         "checks": run.verdict.as_ref().map(|v| v.checks.iter().map(|c| json!({
             "name": c.name, "status": c.status, "detail": c.detail,
