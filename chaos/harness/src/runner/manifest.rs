@@ -31,5 +31,6 @@ pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolde
         nodes: Vec::new(),
         configuration,
         partial: true,
+        ending: None,
     }
 }
