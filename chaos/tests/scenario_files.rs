@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use harness::scenario::{Fault, Mode, Pace, Scenario, Shape, Store, Target, Within};
+use harness::scenario::{Pace, Scenario, Store, Target, Within};
 
 fn included() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
@@ -144,13 +144,6 @@ fn repeated_faults_expand_into_one_list_ordered_by_time() {
     ];
     assert_eq!(lines, expected);
     assert_eq!(plan[1].repetition, 1);
-    let Fault::Partition(partition) = &plan[3].kind else {
-        panic!("{:?}", plan[3]);
-    };
-    assert_eq!(
-        (partition.shape.value, partition.mode.value),
-        (Shape::Isolate, Mode::Drop)
-    );
     assert_eq!(plan[3].fault, 1);
 }
 

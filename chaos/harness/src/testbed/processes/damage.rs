@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::{CRASH_CHECK_INTERVAL, Processes, process};
 use crate::analysis::timeline::DamageLog;
 use crate::cluster::damage::Damage;
-use crate::cluster::{Cluster, ClusterError, DataCopy};
+use crate::cluster::{ClusterError, DataCopy};
 use crate::node::Cause;
 use crate::testbed::{Injection, Result};
 

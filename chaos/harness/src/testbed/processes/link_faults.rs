@@ -7,7 +7,6 @@ use proxy::network::LinkState;
 
 use super::links::{self, Change, CounterSnapshot};
 use super::{Processes, probe};
-use crate::cluster::Cluster;
 use crate::proxy::FaultProxy;
 use crate::testbed::{Injection, LinkFault, Result};
 

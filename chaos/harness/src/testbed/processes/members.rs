@@ -1,7 +1,7 @@
 //! Precautions with external nodes, which only the command of their owner restarts.
 
 use super::Processes;
-use crate::cluster::{Cluster, NodeProcess};
+use crate::cluster::NodeProcess;
 use crate::testbed::Result;
 
 impl Processes {

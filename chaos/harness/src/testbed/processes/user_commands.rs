@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::{Processes, wait_for_interrupt};
 use crate::analysis::Period;
-use crate::cluster::{Cluster, ClusterError};
+use crate::cluster::ClusterError;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::syntax::{Span, to_nanos};
 use crate::testbed::command::NodePart;

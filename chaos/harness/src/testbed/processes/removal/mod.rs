@@ -12,7 +12,7 @@ use record::{Evidence, Nanos, NodeLog, NodeSample, Role, neutral_evidence};
 use tokio::task::JoinSet;
 
 use super::Processes;
-use crate::cluster::{Cluster, ClusterError};
+use crate::cluster::ClusterError;
 use crate::node::Cause;
 use crate::testbed::{Injection, Occurrence, Result, evidence_of};
 use attempt::{Goal, MembershipStatus, attempt, request_removal};

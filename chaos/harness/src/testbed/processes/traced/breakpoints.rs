@@ -3,7 +3,6 @@
 use tracer::{CrashPoint, Moment, Request, RuleId};
 
 use super::{Processes, Traced};
-use crate::cluster::Cluster;
 use crate::syntax::FileEvent;
 use crate::testbed::{Reached, Result, Testbed};
 

@@ -3,7 +3,6 @@
 use tracer::{Request, Skew};
 
 use super::{Processes, listed};
-use crate::cluster::Cluster;
 use crate::syntax::{Drift, Jump};
 use crate::testbed::{Injection, Result, Testbed};
 

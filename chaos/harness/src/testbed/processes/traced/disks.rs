@@ -13,7 +13,6 @@ use tracer::{Action, Hits, Report, Request, Rule, RuleId};
 
 use super::super::{CRASH_CHECK_INTERVAL, process};
 use super::{Processes, unseen};
-use crate::cluster::Cluster;
 use crate::node::Cause;
 use crate::testbed::{Deviation, DiskTrouble, FailedNode, Injection, Result, Testbed};
 

@@ -14,7 +14,6 @@ use record::Nanos;
 use tracer::{CrashPoint, Report, Request, SeenOperation, Skew};
 
 use super::Processes;
-use crate::cluster::Cluster;
 use crate::testbed::Result;
 use breakpoints::Breakpoint;
 use disks::TracedFault;
@@ -41,7 +40,7 @@ impl Processes {
         &self,
         nodes: &[usize],
         request: F,
-    ) -> impl Future<Output = Result<Vec<Report>>> + Send + use<C, F> {
+    ) -> impl Future<Output = Result<Vec<Report>>> + Send + use<F> {
         let asked = join_all(
             nodes
                 .iter()

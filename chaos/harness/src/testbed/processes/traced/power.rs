@@ -6,7 +6,6 @@ use tracer::{Action, Model, Operation, Request, Rule, RuleId};
 
 use super::super::process;
 use super::{Processes, unseen};
-use crate::cluster::Cluster;
 use crate::testbed::{Deviation, Injection, PowerCut, Result, Testbed};
 
 /// A power cut waits at most this long for a sync, so that it falls between a write and its sync.
